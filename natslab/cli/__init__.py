@@ -15,7 +15,7 @@ from natslab._patches import lazy_aiohttp, lazy_imports
 from natslab._system.terminal import detect_closed_pipe, is_root, prepare_output
 from natslab._util import plugins
 from natslab._util.escaping import escape_controls, escape_line
-from natslab.cli.export import default_output, export, run
+from natslab.cli.export import default_output, export, force_option, run
 from natslab.cli.handout import handout
 from natslab.cli.work import choose_folder, folder_option, work
 from natslab.course.authoring import commands as authoring
@@ -140,12 +140,19 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
 
     from natslab._util.files import write_atomic
     from natslab.course.authoring.kernels import jupyter_server_config
-    from natslab.course.lessons.lessons import describe_outdated, lay_out, shipped
+    from natslab.course.lessons.lessons import describe_outdated, holds_originals, lay_out, shipped
 
     _require_module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
     problems: list[str] = []
-    kept = lay_out(shipped(), folder, problems)
+    if holds_originals(folder):
+        kept = []
+        click.echo(
+            escape_line(f"{folder} holds natslab's original lessons, which are opened as they are. ")
+            + "To take the course in your own copies, run: natslab lab --folder NEW-FOLDER"
+        )
+    else:
+        kept = lay_out(shipped(), folder, problems)
     for name in kept:
         click.echo(f"Kept your modified copy: {name}")
     for line in describe_outdated(folder, kept):
@@ -262,10 +269,17 @@ def explain(text: tuple[str, ...], is_complete: bool, as_json: bool) -> None:
     metavar="FILE",
     help="Also write the results as JUnit XML.",
 )
+@force_option
 @click.option("--verbose", "-v", is_flag=True, help="Print a line for each cell.")
 @click.option("--retry", is_flag=True, help="Rerun each failed notebook once, on its own.")
 def test(
-    notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool, retry: bool
+    notebooks: tuple[Path, ...],
+    timeout: int,
+    jobs: int,
+    junit: Path | None,
+    force: bool,
+    verbose: bool,
+    retry: bool,
 ) -> None:
     """Run notebooks as tests, and compare each cell's output with its stored output.
 
@@ -276,7 +290,7 @@ def test(
     _require_module("nbval", "nbval", "ci")
     from natslab.course.authoring.nbval_runner import run_notebook_tests
 
-    sys.exit(run_notebook_tests(notebooks, timeout, jobs, junit, verbose, retry))
+    sys.exit(run_notebook_tests(notebooks, timeout, jobs, junit, verbose, retry, force))
 
 
 # --- after a lesson --------------------------------------------------------------------------------
@@ -308,7 +322,8 @@ def progress(folders: tuple[Path, ...]) -> None:
 @click.argument("lessons", nargs=-1, type=click.Path(path_type=Path))
 @click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False),
               help="File to write (.html or .md).  [default: summary.html]")  # fmt: skip
-def summary(lessons: tuple[Path, ...], output: Path | None) -> None:
+@force_option
+def summary(lessons: tuple[Path, ...], output: Path | None, force: bool) -> None:
     """Build a single reference sheet from the terminal commands listed in the lessons.
 
     Specify lesson numbers, notebooks or a folder. By default, all lessons are included.
@@ -331,8 +346,8 @@ def summary(lessons: tuple[Path, ...], output: Path | None) -> None:
             else numbered or [find_notebook(lesson)]
         )
     problems: list[str] = []
-    output = output or default_output("summary.html")
-    click.echo(f"{pluralize(write_summary(chosen, output, problems), 'lesson')} → {output}")
+    output = output or default_output("summary.html", force)
+    click.echo(f"{pluralize(write_summary(chosen, output, problems, force), 'lesson')} → {output}")
     authoring.fail_with(problems)
 
 

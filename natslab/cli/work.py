@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from natslab._util.escaping import escape_line
+from natslab.cli.export import force_option
 
 folder_option = click.option(
     "--folder",
@@ -24,9 +25,13 @@ def work() -> None:
 @work.command()
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @folder_option
-def save(file: Path, folder: Path | None) -> None:
-    """Write your work to a zip file, as "Download my work" does. An existing FILE is kept as mine-1-FILE."""
-    from natslab._util.files import rewriting
+@click.option(
+    "--keep-secrets", is_flag=True, help="Do not mask passwords and class codes, as for a private backup."
+)
+@force_option
+def save(file: Path, folder: Path | None, keep_secrets: bool, force: bool) -> None:
+    """Write your work to a zip file, as "Download my work" does. An earlier FILE is kept as mine-1-FILE."""
+    from natslab._util.generated import check_outputs, writing_outputs
     from natslab.course.lessons.lessons import backup_path
     from natslab.course.lessons.work_archive import describe_upload_limit, pack_work
     from natslab.errors import CommandError
@@ -35,10 +40,11 @@ def save(file: Path, folder: Path | None) -> None:
         raise CommandError(f"{file} does not end in .zip.", "For example, run: natslab work save my-work.zip")
     if not os.path.isdir(file.parent):
         raise CommandError(f"There is no folder {file.parent}.", "Create it, or choose another one.")
+    check_outputs(file, force=force, follow_link=False)
     omitted: list[str] = []
-    content = pack_work(choose_folder(folder), omitted)
+    content = pack_work(choose_folder(folder), omitted, keep_secrets=keep_secrets)
     lines = [f"Saved your work as {file}."]
-    with rewriting(file, follow_link=False) as out:
+    with writing_outputs(force=force) as batch, batch.open(file, follow_link=False) as out:
         out.write(content)
         out.flush()  # a full disk must leave the earlier file in its place
         if file.is_file() or file.is_symlink():

@@ -49,7 +49,7 @@ def test_default_page_name_spares_the_users_file(mine, tmp_path):
     for _ in range(2):
         assert "summary-2.html" in natslab("summary", "01")
     assert (tmp_path / "summary.html").read_text() == "report"
-    natslab("summary", "01", "-o", "summary.html")
+    natslab("summary", "01", "-o", "summary.html", "--force")
     assert (tmp_path / "summary.html").read_text() == (tmp_path / "summary-2.html").read_text()
 
 

@@ -14,7 +14,8 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab._util.escaping import escape_text, one_line
-from natslab._util.files import read_json, write_atomic
+from natslab._util.files import load_json, write_atomic
+from natslab._util.generated import may_replace
 from natslab.clients import nats_py
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Message, format_message
@@ -155,7 +156,7 @@ class Subscribed(Handle):
 def _check_dump_folder(folder: Path) -> list[str]:
     """Return a note if a folder has an earlier dump. Raises CommandError if other files are in the way."""
     numbered = [path for path in folder.glob("*.json") if re.fullmatch(r"[1-9][0-9]*", path.stem)]
-    if other := next((path for path in numbered if not _is_dump(path)), None):
+    if other := next((path for path in numbered if not may_replace(path, proof=_is_dump)), None):
         raise CommandError(
             f"{other} is not a dumped message, and --dump would replace it.", "Specify a different folder."
         )
@@ -163,13 +164,10 @@ def _check_dump_folder(folder: Path) -> list[str]:
     return [note] if numbered else []
 
 
-def _is_dump(path: Path) -> bool:
-    """Return whether `path` is a file, not a link, with a message that --dump wrote."""
-    try:
-        is_file = path.is_file() and not path.is_symlink()
-        return is_file and {"Subject", "Reply", "Header", "Data"} <= read_json(path).keys()
-    except (OSError, ValueError, AttributeError):
-        return False
+def _is_dump(content: bytes) -> bool:
+    """Return whether a file has a message in the format of --dump, which the CLI also replaces."""
+    message = load_json(content)
+    return isinstance(message, dict) and {"Subject", "Reply", "Header", "Data"} <= message.keys()
 
 
 def _to_dump(message: Message) -> dict[str, Any]:

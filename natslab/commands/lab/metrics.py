@@ -11,7 +11,7 @@ import click
 from natslab import frontend
 from natslab._util.text import command
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.flags import FILE, REPLACE, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.lab.attach import TARGET_FLAGS, connect_external
@@ -25,7 +25,7 @@ from natslab.operations.survey.source import POLL_INTERVAL
 @flag(
     "--dir",
     "folder",
-    type=click.Path(path_type=Path),
+    type=FILE,
     help="write prometheus.yml, nats-rules.yml and dashboard.html to this folder",
 )
 @flag(
@@ -38,6 +38,7 @@ from natslab.operations.survey.source import POLL_INTERVAL
 )
 @switch("--rules", help="only show the Prometheus rule file")
 @switch("--stop", help="stop collecting and serving metrics")
+@REPLACE
 def metrics(
     context: Context,
     /,
@@ -47,6 +48,7 @@ def metrics(
     speed: float | None,
     rules: bool,
     stop: bool,
+    force: bool,
     **flags: Any,
 ) -> Text:
     """Serve Prometheus metrics and a dashboard, and evaluate twelve alerting rules.
@@ -57,6 +59,7 @@ def metrics(
     If you give an address or run the command in a terminal, it prints the metrics once and exits. Add --dir
     to keep serving them until you interrupt the command.
     """
+    from natslab.operations.metrics.folder import check_folder
     from natslab.operations.metrics.scraping.rules import RULES, format_rule_file
 
     active = context.session.target().served if context.session.lab or context.session.remote else None
@@ -66,6 +69,8 @@ def metrics(
         if active:
             active.close()
         return Text("No metrics are served now.")
+    if folder is not None:
+        check_folder(folder, force)
     if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
             raise CommandError(
@@ -76,13 +81,13 @@ def metrics(
         with connect_external(target, None, POLL_INTERVAL, flags) as attached:
             served = attached.metrics(speed=speed, port=port)
             if folder is not None:
-                served.write(folder)
+                served.write(folder, force=force)
                 click.echo(f"Serving until interrupted.\n{_usage_hint(folder)}", err=True)
                 run(asyncio.Event().wait())
             return Text(served.text().rstrip())
     served = context.session.target().metrics(speed=speed, port=port)
     if folder is not None:
-        served.write(folder)
+        served.write(folder, force=force)
     pace = "in real time" if served.speed == 1 else f"at {served.speed:g} times their speed"
     instructions = (
         _usage_hint(folder) if folder else "For Prometheus and a browser: %natslab metrics --dir monitoring"

@@ -7,18 +7,17 @@ import functools
 import hashlib
 import json
 import os
-import re
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import write_atomic
+from natslab._util.files import load_json, write_atomic
+from natslab._util.generated import may_replace
 from natslab.commands.common import stored_context
-from natslab.errors import CommandError, ServerError
+from natslab.errors import ServerError
 from natslab.runtime.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 
 _MAX_LABS = 50  # simultaneous labs of one user
-_LAB_URLS = re.compile(r"(\w+://127\.0\.0\.1:\d{5},?)*")
 
 
 async def write_context(lab: Lab) -> None:
@@ -42,9 +41,9 @@ async def write_context(lab: Lab) -> None:
         fields |= {**login["tls"].files, "tls_first": "tls_handshake_first" in login}
     with contextlib.suppress(ServerError, OSError):
         for name in ("natslab", *(f"natslab-{n}" for n in range(2, _MAX_LABS + 1))):
-            if _is_stale(name):
-                stored_context.remove(name)
             path, text = stored_context.path_of(name), _serialize(fields)
+            if path.exists() and may_replace(path, proof=_is_stale):
+                stored_context.remove(name)
             if await supervisor().make_file(path, text, lab.fleet.folder):
                 lab.fleet.accounts.listeners.add(functools.partial(_follow_user, lab, path, fields))
                 return
@@ -57,7 +56,8 @@ def _follow_user(lab: Lab, path: Path, fields: dict[str, Any]) -> None:
     """
     user = lab.login.get("user", "")
     with contextlib.suppress(OSError):
-        if user != fields["user"] and path.read_bytes() == _serialize(fields).encode():
+        written = _serialize(fields).encode()
+        if user != fields["user"] and path.exists() and may_replace(path, proof=lambda now: now == written):
             fields["user"] = user
             write_atomic(path, _serialize(fields), 0o600)
 
@@ -73,16 +73,10 @@ def _checksum(fields: dict[str, Any]) -> str:
     return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()
 
 
-def _is_stale(name: str) -> bool:
+def _is_stale(content: bytes) -> bool:
     """Return whether a context is the unedited one of a lab whose folder is gone, as after a reboot."""
-    with contextlib.suppress(CommandError):
-        fields = stored_context.load(name)
-        folder, checksum = (
-            fields.get(stored_context.LAB_FIELD),
-            fields.pop(stored_context.CHECKSUM_FIELD, None),
-        )
-        if isinstance(folder, str) and not os.path.isdir(folder):
-            if checksum is None:  # natslab 0.2 wrote none
-                return bool(_LAB_URLS.fullmatch(fields.get("url") or ""))
-            return bool(checksum == _checksum(fields))
-    return False
+    fields = load_json(content)
+    if not isinstance(fields, dict):
+        return False
+    folder, checksum = fields.get(stored_context.LAB_FIELD), fields.pop(stored_context.CHECKSUM_FIELD, None)
+    return isinstance(folder, str) and not os.path.isdir(folder) and checksum == _checksum(fields)

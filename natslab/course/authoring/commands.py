@@ -47,12 +47,13 @@ def lessons(
 
 @click.command()
 @click.argument("name", type=click.Path(path_type=Path))
-def new(name: Path) -> None:
+@click.option("-f", "--force", is_flag=True, help="Replace an existing file.")
+def new(name: Path, force: bool) -> None:
     """Create a new lesson from a template, for example: natslab new 80-parking-garage."""
     from natslab.course.authoring import skeleton
     from natslab.course.lessons.lessons import catalogue
 
-    path = skeleton.write_skeleton(name.expanduser())
+    path = skeleton.write_skeleton(name.expanduser(), force)
     click.echo(f"Wrote {path}, with a prediction and a task.")
     for lesson in catalogue():
         if lesson[:2] == path.name[:2] and lesson != path.name:

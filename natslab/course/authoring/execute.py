@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from natslab import frontend
-from natslab._util.files import LimitError, decode_text, load_json, read_bytes, rewriting
-from natslab._util.generated import add_checksum
+from natslab._util.files import LimitError, decode_text, load_json, read_bytes
+from natslab._util.generated import add_checksum, check_outputs, write_output
 from natslab.course.authoring import kernels, nbval_marks, scenes
 from natslab.course.authoring.boundaries import announce_experiments
 from natslab.course.lessons import notebook_file
@@ -91,7 +91,7 @@ def read_notebook(path: Path) -> Any:
 
 
 def run_to_html(
-    path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: str = "light"
+    path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: str = "light", force: bool = False
 ) -> RunResult:
     """Run the notebook from top to bottom, write it with its outputs to `output`, and return statistics.
 
@@ -100,10 +100,12 @@ def run_to_html(
     timeout: the seconds that a cell may take.
     scrub: whether its pictures get a timeline on which they can be replayed.
     theme: "light" or "dark".
+    force: whether `output` may replace a file that natslab did not write.
 
     Raises CommandError if the file is not a notebook, or if a cell failed; then the page is still written.
     """
     notebook = read_notebook(path)
+    check_outputs(output, force=force)
     started = time.monotonic()
     run = run_notebook(
         notebook, path, timeout, scrub=scrub, error_hint=f"The exported page shows the error: {output}"
@@ -113,6 +115,7 @@ def run_to_html(
         replayable_page(notebook, path.stem, run.scenes.elements, theme, run.scenes.versions)
         if run.scenes.elements
         else static_page(notebook, path.stem, theme),
+        force,
     )
     if run.error is not None:
         raise run.error
@@ -264,11 +267,10 @@ def _to_html(notebook: Any, title: str, theme: str) -> str:
     return _REMOTE_STYLE.sub("", body).replace("</head>", f"<style>{_IMAGE_CSS % theme}</style></head>", 1)
 
 
-def write_page(path: Path, text: str) -> None:
+def write_page(path: Path, text: str, force: bool) -> None:
     """Write an HTML page to `path` atomically. Raises CommandError."""
     try:
-        with rewriting(path) as out:
-            out.write(add_checksum(text.encode(errors="replace")))
+        write_output(path, add_checksum(text.encode(errors="replace")), force=force)
     except OSError as e:
         raise CommandError(
             f"{path} cannot be written: {e.strerror}.",

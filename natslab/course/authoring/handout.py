@@ -29,11 +29,7 @@ def hand_out(
     untouched copies that are not selected.
     """
     problems = [] if problems is None else problems
-    if lessons.holds_originals(folder):
-        raise CommandError(
-            f"{folder} holds natslab's original lessons, so the learners' copies cannot be written there.",
-            "Choose another folder.",
-        )
+    lessons.refuse_originals(folder)
     custom = _read_added(folder, add)
     names = sorted({*lessons.catalogue(folder), *custom})
     damage: list[str] = []

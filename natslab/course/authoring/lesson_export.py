@@ -11,6 +11,7 @@ from typing import Any
 from nbconvert.filters.markdown_mistune import IPythonRenderer, MarkdownWithMath
 from pygments.formatters.html import HtmlFormatter
 
+from natslab._util.generated import check_outputs
 from natslab.course.authoring import execute, lesson_recording
 from natslab.course.authoring.lesson_html import LessonLayout, Markdown, is_lesson
 from natslab.course.authoring.lesson_recording import LessonRecording
@@ -38,7 +39,7 @@ footer { margin-top: 3em; color: var(--lesson-soft); font-size: .875em; }
 
 
 def export_notebook(
-    path: Path, output: Path, timeout: int, theme: str, *, what_if: bool
+    path: Path, output: Path, timeout: int, theme: str, *, what_if: bool, force: bool = False
 ) -> execute.RunResult:
     """Run a notebook, write it to `output` with pictures that can be replayed, and return statistics.
 
@@ -46,7 +47,8 @@ def export_notebook(
     """
     notebook = execute.read_notebook(path)
     if not is_lesson(notebook):
-        return execute.run_to_html(path, output, timeout, scrub=True, theme=theme)
+        return execute.run_to_html(path, output, timeout, scrub=True, theme=theme, force=force)
+    check_outputs(output, force=force)
     started, warnings = time.monotonic(), []
     for number, cell in enumerate(notebook.cells):
         cell.setdefault("id", f"cell-{number}")  # before nbformat 4.5, cells have none
@@ -62,7 +64,7 @@ def export_notebook(
             limit = timeout if timeout > 0 else _NO_LIMIT  # as nbclient reads it
             lesson_recording.record_changes(notebook, path.name, limit, recording)
     finally:  # an interrupt keeps what has been recorded
-        execute.write_page(output, render_page(notebook, path.stem, questions, recording, theme))
+        execute.write_page(output, render_page(notebook, path.stem, questions, recording, theme), force)
     if error is not None:
         raise error
     warnings += (f"{name}: {fault}" for name, fault in recording.faults.items())

@@ -13,7 +13,8 @@ from xml.etree import ElementTree
 
 import click
 
-from natslab._util.files import rewriting, write_atomic
+from natslab._util.files import write_atomic
+from natslab._util.generated import check_outputs, writing_output
 from natslab.course.authoring import execute
 from natslab.course.authoring.attempts import RAISED, find_attempts
 from natslab.course.authoring.questions import try_questions
@@ -38,6 +39,7 @@ def run_notebook_tests(
     junit: Path | None,
     verbose: bool,
     retry: bool = False,
+    force: bool = False,
 ) -> int:
     """Test the notebooks (by default all lessons) with nbval, print the results, and return the exit code.
 
@@ -45,6 +47,8 @@ def run_notebook_tests(
     `natslab test`. It tests copies in a temporary folder, and writes `junit` if given. Raises CommandError if
     a notebook is missing or two share a name.
     """
+    if junit is not None:
+        check_outputs(junit, force=force)
     source = shipped()
     chosen = [find_notebook(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
     if not chosen:
@@ -97,7 +101,7 @@ def run_notebook_tests(
                 results += _test_questions(notebook, name, timeout)
                 codes += [_report(Path(folder) / name, results)] if results else []
         if junit is not None:
-            _merge_junit(sorted(Path(folder).glob("results-*.xml")), junit)
+            _merge_junit(sorted(Path(folder).glob("results-*.xml")), junit, force)
     return max(1 if code < 0 else code for code in codes + unreadable)  # negative: killed by a signal
 
 
@@ -154,13 +158,13 @@ def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:
     return 1 if failures else 0
 
 
-def _merge_junit(results: list[Path], junit: Path) -> None:
+def _merge_junit(results: list[Path], junit: Path, force: bool) -> None:
     """Merge the JUnit XML files `results` into the file `junit`. Raises CommandError."""
     root = ElementTree.Element("testsuites")
     for path in results:
         root.extend(ElementTree.parse(path).getroot())
     try:
-        with rewriting(junit) as out:
+        with writing_output(junit, force=force) as out:
             ElementTree.ElementTree(root).write(out, encoding="utf-8", xml_declaration=True)
     except OSError as e:
         raise CommandError(

@@ -6,9 +6,9 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
+from natslab._util.generated import check_outputs
 from natslab.course.authoring import outputs, rules
 from natslab.course.lessons.editions import BEGIN, CHECK, END, WRONG
-from natslab.errors import CommandError
 
 _BET = """%%natslab predict $name-bet
 Two clients subscribe to news, and one message is published. How many copies arrive?
@@ -49,14 +49,13 @@ _CELLS = [
 ]
 
 
-def write_skeleton(name: Path) -> Path:
+def write_skeleton(name: Path, force: bool = False) -> Path:
     """Write a lesson from the template; return its path. Raises CommandError for a bad or used name."""
     import nbformat
 
     path = name.parent / f"{name.name.removesuffix('.ipynb')}.ipynb"
     rules.check_name(path.name)
-    if path.exists() or path.is_symlink():
-        raise CommandError(f"{path} already exists.", "Edit the existing file, or choose another name.")
+    check_outputs(path, force=force, follow_link=False)
     number, _, slug = path.stem.partition("-")
     values = {"name": slug, "title": slug.replace("-", " ").capitalize()}
     v4: Any = nbformat.v4

@@ -6,6 +6,7 @@ import os
 import shlex
 from pathlib import Path
 
+from natslab._util.generated import check_outputs
 from natslab._util.text import join_names
 from natslab.auth import keys
 from natslab.commands.common.folders import write_files
@@ -57,6 +58,7 @@ def write_configuration(
     is_new = not os.path.lexists(path)
     seed = keys.generate_seed("user") if is_new else read_teacher_seed(path)
     files = server_config.server_files(addresses, seed, cluster_ports, certificate)
+    check_outputs(*(folder / name for name in files), force=force, follow_link=False)
     if is_new:  # first, because the configuration is useless without it
         write_files({path.name: f"{seed}\n"}, path.parent, force=False, private=[path.name], record=False)
     # New certificates would lock out the learners, so a second run needs --force.

@@ -12,10 +12,10 @@ from pathlib import Path
 import click
 import msgspec
 
-from natslab._util.files import rewriting
+from natslab._util.generated import check_outputs, writing_outputs
 from natslab._util.text import join_names, pluralize
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, Number, flag, multi_flag, require_force, switch
+from natslab.commands.common.flags import FILE, REPLACE, Number, flag, multi_flag, switch
 from natslab.commands.common.locations import read_file
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
@@ -197,8 +197,9 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...], tlsca
     )
     # the same learner, who must not get a second vote
     if member is not None and member.ticket.code == code:
+        opened = member.ticket.opened if member.connected else 0.0  # the code may belong to a new class now
         new_ticket = msgspec.structs.replace(
-            new_ticket, secret=member.ticket.secret, issued=member.ticket.issued
+            new_ticket, secret=member.ticket.secret, issued=member.ticket.issued, opened=opened
         )
         if (new_ticket.address, new_ticket.ca) == (member.ticket.address, member.ticket.ca):
             ticket.write(member.path, new_ticket)
@@ -283,10 +284,11 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
 
 
 @CLASS.verb("save", example="%natslab class save votes.json", records="")
-@click.argument("file")
-@switch("--force", "-f", help="overwrite the file if it exists")
-def save(context: Context, file: str, force: bool) -> Text:
+@click.argument("file", type=FILE)
+@REPLACE
+def save(context: Context, file: Path, force: bool) -> Text:
     """Write the learners' names, votes and checked tasks to a JSON file."""
+    check_outputs(file, force=force)
     teacher, warnings = _require_teacher(), []
     try:
         run(teacher.people())
@@ -307,9 +309,8 @@ def save(context: Context, file: str, force: bool) -> Text:
     }
     content = {"format": 1, "votes": votes, "tasks": tasks}
     try:
-        path = Path(file).expanduser()
-        require_force(force or not path.exists(), f"{file} already exists.", "add -f to replace it.")
-        with rewriting(path) as out:
+        # Another class's votes cannot be collected again, so only --force replaces an earlier file.
+        with writing_outputs(force=force, record=False) as batch, batch.open(file) as out:
             out.write(json.dumps(content, indent=2, ensure_ascii=False).encode())
     except OSError as e:
         raise LabError(f"Could not write to {file}: {e.strerror}.", "Choose another path.") from None

@@ -18,6 +18,11 @@ def digest_code(notebook: dict[str, Any]) -> str:
     return hashlib.sha256(json.dumps(sources).encode()).hexdigest()[:16]
 
 
+def has_mark(notebook: dict[str, Any]) -> bool:
+    """Return whether a notebook is a chapter of the book, even an edited one."""
+    return KEY in notebook["metadata"].get("natslab", {})
+
+
 def is_chapter(notebook: dict[str, Any]) -> bool:
     """Return whether a notebook is a chapter of the book, of any release, with its original code."""
     metadata = notebook.get("metadata", {}).get("natslab")

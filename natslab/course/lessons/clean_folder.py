@@ -22,8 +22,9 @@ import msgspec
 from natslab._system.files import is_link
 from natslab._system.paths import is_inner_path
 from natslab._util.files import MB, LimitError, read_bytes, read_json, write_atomic, writing_together
+from natslab._util.generated import may_replace
 from natslab._util.missing_packages import UPGRADE_HINT
-from natslab._util.text import command
+from natslab._util.text import command, quoted
 from natslab.course.lessons import (
     course,
     lessons,
@@ -33,7 +34,7 @@ from natslab.course.lessons import (
     work_files,
     written_files,
 )
-from natslab.course.lessons.handout_secrets import describe_doubt, has_private_key
+from natslab.course.lessons.handout_secrets import UNSEARCHED, describe_doubt, has_private_key
 from natslab.errors import CommandError
 
 RECORD = ".natslab-handout.json"
@@ -64,30 +65,35 @@ class Report:
     written: list[str] = field(default_factory=list)
     removed: list[str] = field(default_factory=list)
     included: list[str] = field(default_factory=list)  # the teacher's files, other than copies of lessons
-    doubtful: list[str] = field(default_factory=list)  # in the handout, and perhaps with a secret
+    unsearched: list[str] = field(default_factory=list)  # in the handout, but not searched for secrets
     omitted: list[str] = field(default_factory=list)
     others: list[str] = field(default_factory=list)  # in the handout, but not from natslab
     problems: list[str] = field(default_factory=list)
 
 
-def write_handout(source: Path, target: Path, include: Sequence[str] = ()) -> Report:
+def write_handout(
+    source: Path, target: Path, include: Sequence[str] = (), reviewed: Sequence[str] = (), force: bool = False
+) -> Report:
     """Write or update the handout `target` for the folder of lessons `source`, which is not changed.
 
     `include` names further files and folders in `source`; the handout remembers them. Raises CommandError,
-    with no file changed, if that would replace or remove anything that natslab did not write, or if a
-    lesson contains a private key.
+    with no file changed, if a lesson contains a private key, if a file that is not `reviewed` may contain a
+    password, or if, without `force`, it would replace or remove anything that natslab did not write.
     """
     _check_folders(source, target)
     report, record = Report(), _read_record(target)
     named = [_check_included(source, name) for name in include]
     named = sorted({*named, *(name for name in record.include if os.path.lexists(source / name))})
+    approved = {_check_included(source, name) for name in reviewed}
     try:
         files = _copy_course(source)
         extras = _collect_files(source, files, named, report)
         files = _GIT_FILES | files | {name: read_bytes(source / name) for name in extras}
-        _check_contents(source, files, report)
+        # What the teacher has reviewed once needs no second look until it changes.
+        approved |= {name for name, content in files.items() if record.files.get(name) == _digest(content)}
+        _check_contents(source, files, approved, report)
         executable = {name for name in extras if (source / name).stat().st_mode & stat.S_IXUSR}
-        _update(target, files, executable, _Record(FORMAT, record.files, named), report)
+        _update(target, files, executable, _Record(FORMAT, record.files, named), report, force)
     except OSError as e:
         raise CommandError(
             f"The handout cannot be written: {e.filename or target}: {e.strerror}.",
@@ -225,8 +231,12 @@ def _explain_refusal(path: Path) -> str:
         return str(e)
 
 
-def _check_contents(source: Path, files: dict[str, bytes], report: Report) -> None:
-    """Report the teacher's lessons and the files that may have a secret. Raises CommandError for a key."""
+def _check_contents(source: Path, files: dict[str, bytes], approved: set[str], report: Report) -> None:
+    """Report the teacher's lessons and the files that cannot be searched for secrets.
+
+    Raises CommandError for a private key, and for what may be a password in a file that is not `approved`.
+    """
+    doubts: dict[str, str] = {}
     for name, content in sorted(files.items()):
         lesson = name.removeprefix(f"{course.ADDED_FOLDER}/")
         is_added = f"{course.ADDED_FOLDER}/{lesson}" in files
@@ -243,7 +253,17 @@ def _check_contents(source: Path, files: dict[str, bytes], report: Report) -> No
         # The passwords in natslab's own lessons are published examples, and its indexes have only digests.
         is_own = (course.LESSON_NAME.fullmatch(name) and not is_added) or work_files.is_generated(name)
         if (name in report.included or not is_own) and (doubt := describe_doubt(name, content)):
-            report.doubtful.append(f"{name} ({doubt})")
+            if doubt in UNSEARCHED:
+                report.unsearched.append(f"{name} ({doubt})")
+            elif name not in approved:
+                doubts[name] = doubt
+    if doubts:
+        places = "; ".join(f"{name} ({doubt})" for name, doubt in doubts.items())
+        flags = " ".join(f"--reviewed {quoted(name)}" for name in doubts)
+        raise CommandError(
+            f"No handout was written, because learners could read a secret in {source}: {places}.",
+            f"Remove the real secrets. If only examples remain, repeat the command with: {flags}",
+        )
 
 
 def _digest(content: bytes) -> str:
@@ -264,12 +284,21 @@ def _read_digest(target: Path, name: str) -> str | None:
 
 
 def _update(
-    target: Path, files: dict[str, bytes], executable: set[str], record: _Record, report: Report
+    target: Path, files: dict[str, bytes], executable: set[str], record: _Record, report: Report, force: bool
 ) -> None:
     """Make `target` hold `files` in place of those in its `record`, all at once. Raises CommandError."""
     digests = {name: _digest(content) for name, content in files.items()}
     present = {name: _read_digest(target, name) for name in sorted({*files, *record.files})}
-    foreign = [n for n, now in present.items() if now not in (None, digests.get(n), record.files.get(n))]
+
+    def is_replaceable(name: str) -> bool:
+        known = digests.get(name), record.files.get(name)
+        is_forced = force and name not in _GIT_FILES
+        # Not even `force` writes through a link or over a folder.
+        return present[name] != "" and may_replace(
+            target / name, force=is_forced, proof=lambda content: _digest(content) in known
+        )
+
+    foreign = [name for name in present if not is_replaceable(name)]
     for name in _GIT_FILES.keys() & foreign:  # a repository may have its own
         foreign.remove(name)
         del digests[name], present[name]
@@ -280,7 +309,7 @@ def _update(
         raise CommandError(
             f"Nothing was written, because {target} has files that natslab did not write, or that were "
             f"changed there: {', '.join(foreign[:8])}{' and more' if len(foreign) > 8 else ''}.",
-            "Move them away, or write the handout to a new folder.",
+            "Move them away, write the handout to a new folder, or replace changed files with --force.",
         )
     report.written = [name for name, digest in digests.items() if present[name] != digest]
     report.removed = [name for name, digest in present.items() if digest and name not in digests]

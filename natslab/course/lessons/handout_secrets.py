@@ -29,6 +29,7 @@ _COLOUR = re.compile(r"\x1b\[[\d;]*m")
 _NOT_A_VALUE = re.compile(r"[a-z_.]+[(\[]|\{|\$(?:\{\w+\}|[A-Z_]+)$|(?:str|None|True|False|lambda)\b|…")
 _MAX_SEARCHED = 4 * MB  # characters, which take some seconds
 _MAX_PLACES = 5
+UNSEARCHED = _NOT_TEXT, _TOO_LARGE = "not text, so it was not searched", "too large to be searched"
 
 
 def has_private_key(content: bytes) -> bool:
@@ -49,10 +50,10 @@ def describe_doubt(name: str, content: bytes) -> str:
         text = content.decode("latin-1")
     if "\0" in text:
         is_image = (mimetypes.guess_type(name)[0] or "").startswith("image/")
-        return "" if is_image else "not text, so it was not searched"
+        return "" if is_image else _NOT_TEXT
     parts = _split(name, text)
     if sum(len(part) for _, part in parts) > _MAX_SEARCHED:
-        return "too large to be searched"
+        return _TOO_LARGE
     is_data = PurePosixPath(name).suffix.lower() in _DATA_SUFFIXES
     places = [place for place, part in parts if _may_have_secret(part) or (is_data and _LABEL.search(part))]
     if places[_MAX_PLACES + 1 :]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import hashlib
+import functools
 import json
 import os
 import re
@@ -15,8 +15,10 @@ from typing import Any
 import msgspec
 
 from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
+from natslab._util.generated import may_replace
 from natslab._util.text import available_hint, command
 from natslab.course.lessons import book_mark, course, notebook_file, outdated, outline, progress
+from natslab.course.lessons.copy_digests import digest_notebook, is_unchanged
 from natslab.course.lessons.editions import find_bet, find_exercises, learner_edition, source_of
 from natslab.course.lessons.sections import NEXT_LINK, cut_sections, read_cuts, with_minutes
 from natslab.errors import CommandError
@@ -139,9 +141,24 @@ def find_notebook(notebook: Path) -> Path:
 
 def holds_originals(folder: Path) -> bool:
     """Return whether a folder has the lessons' sources or the book, which no copy may replace."""
-    first = (try_read(path) for path in folder.glob("00-*.ipynb"))
-    is_book = any(each and book_mark.KEY in each["metadata"].get("natslab", {}) for each in first)
-    return is_book or folder.resolve() == shipped().resolve()
+    # A learner's folder stays one if somebody puts a later chapter into it.
+    candidates = folder.glob("00-*.ipynb" if os.path.exists(folder / MANIFEST) else "[0-9][0-9]-*.ipynb")
+    return folder.resolve() == shipped().resolve() or any(map(_is_from_book, candidates))
+
+
+def _is_from_book(path: Path) -> bool:
+    """Return whether a file is a chapter of the book, edited or not."""
+    notebook = try_read(path)
+    return notebook is not None and book_mark.has_mark(notebook)
+
+
+def refuse_originals(folder: Path) -> None:
+    """Raise CommandError if a folder `holds_originals`."""
+    if holds_originals(folder):
+        raise CommandError(
+            f"{folder} holds natslab's original lessons, so the learners' copies cannot be written there.",
+            "Choose another folder.",
+        )
 
 
 def find_source(path: Path) -> Path:
@@ -197,7 +214,7 @@ def list_outdated(folder: Path, names: Iterable[str] | None = None) -> list[str]
         if path.is_symlink() or path.resolve() == originals[name].resolve():
             continue
         copy = try_read(path)
-        if copy and (lesson := try_read(originals[name])):
+        if copy and not book_mark.has_mark(copy) and (lesson := try_read(originals[name])):
             cuts = read_cuts(cut_sections(lesson, plan.skip[name])) if plan and name in plan.skip else []
             if (read_cuts(copy) or []) != cuts or outdated.is_outdated(copy, lesson):
                 matches.append(name)
@@ -253,6 +270,7 @@ def lay_out(source: Path, folder: Path, problems: list[str] | None = None) -> li
     """
     problems = [] if problems is None else problems
     try:
+        refuse_originals(folder)
         folder.mkdir(parents=True, exist_ok=True)
         with writing_together() as batch:
             return stage_copies(batch, source, folder, selection(folder, problems), {}, problems)
@@ -302,7 +320,8 @@ def stage_copies(
             if fresh is not None and digest == digest_notebook(fresh):
                 copied[name] = digest
                 continue
-            if copied.get(name) not in (digest, hashlib.sha256(content).hexdigest()) or _has_run(content):
+            proof = functools.partial(_is_pristine, name, copied.get(name), originals, fresh)
+            if not may_replace(target, proof=proof):
                 kept.append(name)
                 if _is_damaged(content):
                     problems.append(
@@ -320,11 +339,24 @@ def stage_copies(
     return kept
 
 
+def _is_pristine(
+    name: str, recorded: str | None, originals: Mapping[str, Path], fresh: bytes | None, content: bytes
+) -> bool:
+    """Return whether a copy was neither changed nor run. `fresh` is None if its lesson is not selected."""
+    if _has_run(content):
+        return False
+    if is_unchanged(content, recorded, fresh):
+        return True
+    with contextlib.suppress(CommandError, KeyError):
+        return fresh is None and is_unchanged(content, recorded, _fresh_copy(name, None, originals, None))
+    return False
+
+
 def reset_lesson(target: Path) -> Path | None:
     """Replace a learner's copy with a fresh one, update the manifest, and return the backup's path.
 
     The old work is saved as `mine-N-<name>`. Returns None if the copy was missing or unchanged. Raises
-    CommandError if there is no such lesson, if `target` is the author's edition, or if it cannot be written.
+    CommandError if there is no such lesson, if `target` is an original or in the book, or if writing fails.
     """
     originals = catalogue(target.parent)
     lesson = originals.get(course.original_name(target))
@@ -333,7 +365,7 @@ def reset_lesson(target: Path) -> Path | None:
             f"There is no lesson {target.name}.",
             "Specify a lesson by its number, for example: %natslab lesson 01",
         )
-    if target.resolve() == lesson.resolve():
+    if target.resolve() == lesson.resolve() or _is_from_book(target) or holds_originals(target.parent):
         raise CommandError(
             f"{target.name} is natslab's original lesson, not your own copy.",
             "To create and open your own copies of the lessons, run: natslab lab",
@@ -376,9 +408,8 @@ def is_untouched(folder: Path, name: str, content: bytes) -> bool:
     with contextlib.suppress(OSError, ValueError):
         if (shipped() / name).is_file() and read_bytes(shipped() / name) == content:
             return True
-        if course.LESSON_NAME.fullmatch(name) and not notebook_file.cells_run(notebook_file.parse(content)):
-            digests = digest_notebook(content), hashlib.sha256(content).hexdigest()
-            return _read_manifest(folder, []).get(name) in digests
+        if course.LESSON_NAME.fullmatch(name) and not _is_damaged(content):
+            return _is_pristine(name, _read_manifest(folder, []).get(name), catalogue(folder), None, content)
     return False
 
 
@@ -448,28 +479,6 @@ def _read_manifest(folder: Path, problems: list[str]) -> dict[str, str]:
 def _write_manifest(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
     """Add the folder's manifest, with these digests by file name, to `batch`."""
     batch.write(folder / MANIFEST, json.dumps(copied, indent=1, sort_keys=True))
-
-
-def digest_notebook(content: bytes) -> str:
-    """Return the hex SHA-256 of a notebook's cells and outputs; of the raw bytes if it cannot be parsed.
-
-    The rest is ignored because JupyterLab rewrites an open notebook. Earlier releases hashed the whole file.
-    """
-    try:
-        notebook = notebook_file.parse(content)
-    except ValueError:
-        return hashlib.sha256(content).hexdigest()
-    cells = []
-    for cell in notebook["cells"]:
-        source, outputs = source_of(cell), cell.get("outputs", [])
-        if not outputs and source == cell["metadata"].get("natslab-program"):
-            continue  # added by opening the lesson in another language
-        entry = [cell["cell_type"], source, outputs]
-        # Edits in the languages that are not shown; added only if present, so stored digests still match.
-        if edits := cell["metadata"].get("natslab-programs"):
-            entry.append(edits)
-        cells.append(entry)
-    return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
 
 def _next_link(name: str, chosen: list[str], link: str, originals: Mapping[str, Path | bytes]) -> str:

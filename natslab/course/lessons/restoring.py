@@ -15,7 +15,9 @@ from natslab._system.files import is_link, read_mode
 from natslab._util.files import Batch, LimitError, read_bytes, writing_together
 from natslab._util.text import command, pluralize
 from natslab.course.lessons import course, lessons, notebook_file, outline, progress
+from natslab.course.lessons.copy_digests import digest_notebook
 from natslab.course.lessons.work_archive import WorkFile
+from natslab.course.lessons.work_secrets import mask_secrets
 from natslab.errors import CommandError
 
 
@@ -140,9 +142,11 @@ def _stage_file(
     target, content = folder / name, file.content
     if target.exists():
         existing = read_bytes(target)
+        if existing != content == mask_secrets(folder, name, existing):  # the same, but with its passwords
+            return
         is_same = existing == content
         if name.endswith(".ipynb"):
-            is_same = lessons.digest_notebook(existing) == lessons.digest_notebook(content)
+            is_same = digest_notebook(existing) == digest_notebook(content)
             content = _merge_cells_run(existing if is_same else content, content if is_same else existing)
         if content == existing:
             return

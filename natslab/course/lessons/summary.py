@@ -8,8 +8,7 @@ from pathlib import Path
 
 import mistune
 
-from natslab._util.files import rewriting
-from natslab._util.generated import add_checksum
+from natslab._util.generated import add_checksum, write_output
 from natslab.course.lessons import marks, notebook_file
 from natslab.errors import CommandError
 
@@ -30,11 +29,13 @@ code { font: .92em ui-monospace, monospace; overflow-wrap: anywhere }
 """
 
 
-def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | None = None) -> int:
+def write_summary(
+    lessons: Sequence[Path], output: Path, problems: list[str] | None = None, force: bool = False
+) -> int:
     """Write the lessons' terminal tables to `output`, an .html or .md file; return how many lessons had one.
 
     Damaged notebooks are skipped and described in `problems`. Raises CommandError if there is no table, or if
-    the file cannot be written.
+    the file cannot be written. `force` is as in `may_replace`.
     """
     if output.suffix.lower() not in (".html", ".md"):
         raise CommandError(
@@ -63,8 +64,7 @@ def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | N
             "\\|", "|"
         )
     try:
-        with rewriting(output) as out:
-            out.write(add_checksum(text.encode(errors="replace")))
+        write_output(output, add_checksum(text.encode(errors="replace")), force=force)
     except OSError as e:
         raise CommandError(
             f"{output} cannot be written: {e.strerror}.", "Choose another output file."

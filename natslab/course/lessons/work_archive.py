@@ -29,6 +29,7 @@ from natslab.course.lessons.work_files import (
     find_files,
     is_generated,
 )
+from natslab.course.lessons.work_secrets import mask_secrets
 from natslab.errors import CommandError
 
 FORMAT = 1
@@ -63,11 +64,12 @@ class _Entry(msgspec.Struct):
     executable: bool = False
 
 
-def pack_work(folder: Path, omitted: list[str]) -> bytes:
+def pack_work(folder: Path, omitted: list[str], *, keep_secrets: bool = False) -> bytes:
     """Return a zip file with the learner's work in a folder of lessons. Raises CommandError.
 
     Unchanged lessons and generated files are not work. Anything else that is left out is added to `omitted`
     as "NAME (reason)", and the archive's index has that list too. Beyond a limit, the largest are left out.
+    Passwords and class codes are masked, and listed as left out, unless `keep_secrets` is true.
     """
     if not any(os.path.isfile(folder / name) for name in COURSE_MARKERS):
         raise CommandError(
@@ -96,7 +98,10 @@ def pack_work(folder: Path, omitted: list[str]) -> bytes:
                 elif _is_download(name, content):
                     omitted.append(f"{name} (an earlier download)")
                 elif not lessons.is_untouched(folder, name, content):
-                    remaining -= len(content)
+                    if not keep_secrets and (masked := mask_secrets(folder, name, content)) != content:
+                        omitted.append(f"{name} (only its passwords, keys or class codes, which are masked)")
+                        content = masked
+                    remaining = max(0, remaining - len(content))
                     entries[name] = _Entry(status.st_mtime, bool(status.st_mode & stat.S_IXUSR))
                     _add_entry(archive, name, content, entries[name])
         omitted.sort(key=lambda entry: entry.startswith("."))  # a home folder has dozens of hidden files

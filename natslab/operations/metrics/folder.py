@@ -6,16 +6,21 @@ from pathlib import Path
 
 import yaml
 
-from natslab._util.files import writing_together
+from natslab._util.generated import check_outputs, writing_outputs
 from natslab.errors import CommandError
 
-_MARKER = "Written by natslab, which overwrites this file while this line is in it."
+_NAMES = ("prometheus.yml", "nats-rules.yml", "dashboard.html")
 
 
-def write_files(folder: Path, port: int, token: str, rules: str) -> None:
+def check_folder(folder: Path, force: bool) -> None:
+    """Raise CommandError if `write_files` would replace a file of the user."""
+    check_outputs(*(folder / name for name in _NAMES), force=force, follow_link=False)
+
+
+def write_files(folder: Path, port: int, token: str, rules: str, force: bool = False) -> None:
     """Write prometheus.yml, nats-rules.yml and dashboard.html into `folder`, creating it if needed.
 
-    Raises CommandError if that fails, or if it would overwrite a file that natslab did not write.
+    Raises CommandError if that fails, or if `check_folder` does.
     """
     address = f"127.0.0.1:{port}"
     job = {
@@ -29,20 +34,12 @@ def write_files(folder: Path, port: int, token: str, rules: str) -> None:
         "scrape_configs": [job],
     }
     redirect = f'<meta http-equiv="refresh" content="0;url=http://{address}/?token={token}">'
-    files = {
-        folder / "prometheus.yml": f"# {_MARKER}\n{yaml.safe_dump(config, sort_keys=False)}",
-        folder / "nats-rules.yml": f"# {_MARKER}\n{rules}",
-        folder / "dashboard.html": f"<!-- {_MARKER} -->\n{redirect}\n",
-    }
+    texts = (yaml.safe_dump(config, sort_keys=False), rules, f"{redirect}\n")
+    check_folder(folder, force)
     try:
-        for path in files:
-            if path.is_symlink() or (path.exists() and _MARKER.encode() not in path.read_bytes()):
-                raise CommandError(
-                    f"{path} already exists and was not written by natslab.", "Choose another folder."
-                )
         folder.mkdir(parents=True, exist_ok=True)
-        with writing_together() as batch:
-            for path, text in files.items():
-                batch.write(path, text, 0o600 if token in text else 0o666)
+        with writing_outputs(force=force) as batch:
+            for name, text in zip(_NAMES, texts, strict=True):
+                batch.write(folder / name, text, 0o600 if token in text else 0o666)
     except OSError as e:
         raise CommandError(f"{folder} cannot be written: {e.strerror}.", "Choose another folder.") from None

@@ -223,16 +223,16 @@ class Metrics:
         """Return the alerting rules as a Prometheus rule file in YAML, with durations divided by `speed`."""
         return format_rule_file(self.rules.values(), speed)
 
-    def write(self, path: str | Path) -> None:
+    def write(self, path: str | Path, *, force: bool = False) -> None:
         """Write prometheus.yml, nats-rules.yml and dashboard.html into the folder `path`.
 
-        Raises CommandError if that fails, or if it would overwrite a file that natslab did not write. Raises
-        LabError if the metrics are stopped.
+        Raises CommandError if that fails, or if, without `force`, it would replace a file that natslab did
+        not write or that has changed. Raises LabError if the metrics are stopped.
 
         >>> metrics.write("monitoring")  # then: prometheus --config.file monitoring/prometheus.yml
         """
         folder.write_files(
-            Path(path).expanduser(), self._require_endpoint().port, self.token, self.rule_file()
+            Path(path).expanduser(), self._require_endpoint().port, self.token, self.rule_file(), force
         )
 
     def dashboard(self) -> Picture:

@@ -41,7 +41,7 @@ def test_saved_votes_replace_a_file_only_with_force(teacher, join, vote, tmp_pat
     vote(join("Zoë"), "5")
     until(lambda: any(person.votes for person in teacher.roster.people().values()))
     (tmp_path / "votes.json").write_text("mine")
-    assert mentions(refusal("natslab class save votes.json"), "votes.json", "-f")
+    assert mentions(refusal("natslab class save votes.json"), "votes.json", "--force")
     assert (tmp_path / "votes.json").read_text() == "mine"
     go("natslab class save votes.json -f")
     assert json.loads((tmp_path / "votes.json").read_bytes())["votes"] == {

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -96,38 +97,42 @@ def test_a_key_in_a_lessons_output_stops_the_handout(typed: Typed, key: str) -> 
     assert f"{course.ADDED_FOLDER}/80-mine.ipynb" in typed("natslab handout w h")
 
 
-def test_files_that_may_have_a_password_are_listed_without_it(typed: Typed) -> None:
+def test_files_that_may_have_a_password_stop_the_handout_until_they_are_reviewed(typed: Typed) -> None:
     add_lesson_with_output(typed, '{"password": "hunter2"}')
     doubtful = {
         "app/prod.env": "PORT=1\nNATS_PASSWORD=hunter2",
         "app/context.json": '{"user": "ann", "password": "hunter2"}',
         "app/server.conf": "authorization { token: hunter2 }",
         "app/run.sh": "nats -s nats://ann:hunter2@example.com rtt",
-        "app/old.zip": "PK\0",
         "app/wrapped.json": '{"password":\n    "hunter2"}',
         "app/users.csv": "user,password\nann,hunter2",
         "app/pom.xml": "<password>hunter2</password>",
     }
     plain = {"app/main.py": "password = os.getenv('P')", "app/a.png": "\0", "app/b.conf": "password: $PASS"}
     plain["app/ca.txt"] = base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()
+    plain["app/old.zip"] = "PK\0"
     plain["app/notes.md"] = "Ask me for the password."
     write_files("w", doubtful | plain)
     Path("w/app/windows.txt").write_text("TOKEN=hunter2", encoding="utf-16")
     Path("w/app/seed.txt").write_text(SEED, encoding="utf-16")
-    report = write_handout(Path("w"), Path("h"), ["app"])
-    places = dict(entry.split(" ", 1) for entry in report.doubtful)
-    lesson = f"{course.ADDED_FOLDER}/80-mine.ipynb"
-    assert places.keys() == {*doubtful, "app/windows.txt", lesson} and not Path("h/app/seed.txt").exists()
-    assert all(Path("h", name).exists() for name in plain)
-    assert "line 2" in places["app/prod.env"] and "cell 2" in places[lesson]
-    output = typed("natslab handout w h")
-    assert all(entry in output for entry in report.doubtful) and "hunter2" not in output
+    output, lesson = typed("natslab handout w h --include app", 1), f"{course.ADDED_FOLDER}/80-mine.ipynb"
+    assert not Path("h").exists() and "hunter2" not in output
+    assert set(re.findall(r"--reviewed (\S+)", output)) == {*doubtful, "app/windows.txt", lesson}
+    assert re.search(r"prod.env \([^)]*line 2", output) and re.search(r"mine.ipynb \([^)]*cell 2", output)
+
+    flags = " ".join(re.findall(r"--reviewed \S+", output))
+    assert "app/old.zip (" in typed(f"natslab handout w h --include app {flags}")
+    assert all(Path("h", name).exists() for name in doubtful | plain) and not Path("h/app/seed.txt").exists()
+    typed("natslab handout w h")
+    write_files("w", {"app/prod.env": "NATS_PASSWORD=the-real-one"})
+    assert re.findall(r"--reviewed (\S+)", typed("natslab handout w h", 1)) == ["app/prod.env"]
+    assert "hunter2" in Path("h/app/prod.env").read_text()
 
 
 @pytest.mark.slow
 def test_the_whole_course_has_no_key_and_raises_no_doubt(typed: Typed) -> None:
     typed("natslab lessons all")
-    assert write_handout(Path("all"), Path("h")).doubtful == []
+    assert write_handout(Path("all"), Path("h")).unsearched == []
 
 
 def test_an_update_changes_only_what_natslab_wrote(typed: Typed) -> None:
@@ -149,6 +154,8 @@ def test_a_changed_file_stops_the_update(typed: Typed, selection: str) -> None:
     typed(f"natslab lessons w --only {selection}")
     before = read_files("h")
     assert FIRST in typed("natslab handout w h", 1) and read_files("h") == before
+    typed("natslab handout w h --force")
+    assert read_files("h").get(FIRST) != b"work"
 
 
 def test_progress_and_git_settings_in_the_handout_are_kept_and_reported(typed: Typed) -> None:

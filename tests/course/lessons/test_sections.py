@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from natslab.course.lessons import editions, lessons, outdated, sections
+from natslab.course.lessons import copy_digests, editions, lessons, outdated, sections
 
 
 def cell(kind: str, source: str, *tags: str) -> dict[str, Any]:
@@ -58,7 +58,7 @@ def test_copies_with_minutes_below_headings_keep_their_work_and_edition(tmp_path
     fresh = untouched.read_bytes()
     earlier = fresh.replace(b"*Optional*", b"*About 3 min*")
     (mine / lessons.MANIFEST).write_text(
-        json.dumps({path.name: lessons.digest_notebook(earlier) for path in paths})
+        json.dumps({path.name: copy_digests.digest_notebook(earlier) for path in paths})
     )
     untouched.write_bytes(earlier)
     changed.write_bytes(edited := earlier.replace(b"x = 1", b"x = 2"))

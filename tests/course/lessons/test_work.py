@@ -4,6 +4,7 @@ import io
 import json
 import os
 import random
+import re
 import stat
 import unicodedata
 import zipfile
@@ -23,6 +24,7 @@ from natslab.course.lessons import course, lessons, notebook_file, outline, prog
 from natslab.course.lessons.progress import Record
 from natslab.course.lessons.restoring import restore_work
 from natslab.course.lessons.work_archive import INDEX, pack_work, unpack_work
+from natslab.course.lessons.work_secrets import mask_secrets
 from natslab.errors import CommandError
 from tests.kit.disk import full_disk
 from tests.kit.systems import needs_links, posix_only
@@ -238,12 +240,14 @@ def test_browser_notes_fit_a_header_and_the_index_has_the_rest(old, tmp_path, mo
 
 @needs_links
 def test_save_keeps_earlier_files_and_names_a_missing_folder(old, fresh, tmp_path):
-    def save(name, folder):
-        return CliRunner().invoke(main, ["work", "save", str(tmp_path / name), "--folder", str(folder)])
+    def save(name, folder, *flags):
+        words = ["work", "save", str(tmp_path / name), "--folder", str(folder), *flags]
+        return CliRunner().invoke(main, words)
 
     write(tmp_path, {"target": "mine"})
     (tmp_path / "a.zip").symlink_to("target")
-    save("a.zip", old)
+    assert save("a.zip", old).exit_code == 1
+    save("a.zip", old, "--force")
     assert "mine-2-a.zip" in save("a.zip", fresh).output
     assert FIRST in work_archive.read_work(tmp_path / "mine-2-a.zip", [])
     assert (tmp_path / "target").read_text() == "mine"
@@ -275,8 +279,9 @@ def test_keys_stay_behind_under_any_name_and_permissions(old):
     (old / "run.sh").unlink()
     write_atomic(old / "run.sh", "", 0o700)
     omitted = []
-    assert {"app.py", "ca.pem", "n1.conf"} <= set(unpack_work(pack_work(old, omitted), "", []))
-    assert {entry.split()[0] for entry in omitted} == {*private, "n1.key", "run.sh"}
+    work = unpack_work(pack_work(old, omitted), "", [])
+    assert {"ca.pem", "n1.conf"} <= set(work) and work["app.py"].content == b"SEED = '****'"
+    assert {entry.split()[0] for entry in omitted} == {*private, "n1.key", "run.sh", "app.py"}
 
 
 def test_largest_files_are_left_out_beyond_a_limit(old, monkeypatch):
@@ -439,3 +444,48 @@ def test_progress_is_not_merged_beyond_its_size_limit(fresh, monkeypatch):
     with pytest.raises(CommandError, match="merged"):
         restore(zipped(MARKER | {progress.FILE: other}), fresh)
     assert (fresh / progress.FILE).read_text() == mine
+
+
+def write_cells(path, *cells):
+    notebook = notebook_file.read(path) if path.exists() else {"cells": [], "metadata": {}}
+    for source, printed in cells:
+        outputs = [{"output_type": "stream", "name": "stdout", "text": [printed]}]
+        notebook["cells"].append({"cell_type": "code", "metadata": {}, "source": source, "outputs": outputs})
+    path.write_text(json.dumps(notebook))
+
+
+def test_passwords_and_class_codes_are_masked_and_the_code_is_otherwise_unchanged(fresh):
+    cells = [
+        ("%natslab class join wss://nats.example.org «abcd-efgh-jkmn» Ann", "joined «abcd-efgh-jkmn»"),
+        ('password = "«sesame»"\nawait nats.connect(url, password=password)', "it is «sesame»"),
+        ("%nats rtt --user ann --password «opensay»\n%nats rtt --password {=password}", ""),
+        ("%%natslab conf\nusers: [{user: ann, password: «letmein»}]", "nats://ann:«tiger»@host"),
+        ("token = lease.token\nsecret = token", "token accepted"),
+    ]
+    files = {
+        "app/prod.conf": "authorization {\n  token: «hunter2»\n}\n",
+        "app/main.go": 'pass := "«hunter2»"',
+    }
+    write_cells(fresh / FIRST, *([re.sub("[«»]", "", text) for text in cell] for cell in cells))
+    (fresh / "app").mkdir()
+    for name, text in files.items():
+        (fresh / name).write_text(re.sub("[«»]", "", text))
+    omitted, before = [], (fresh / FIRST).read_bytes()
+    work = unpack_work(pack_work(fresh, omitted), "zip", [])
+
+    saved = notebook_file.parse(work[FIRST].content)["cells"]
+    assert saved[: -len(cells)] == json.loads(before)["cells"][: -len(cells)]
+    texts = [text for cell in saved[-len(cells) :] for text in (cell["source"], *cell["outputs"][0]["text"])]
+    texts += [work[name].content.decode().replace("\r", "") for name in files]
+    marked = [*(text for cell in cells for text in cell), *files.values()]
+    assert texts == [re.sub("«.*?»", "****", text) for text in marked]
+    assert {entry.split()[0] for entry in omitted} == {FIRST, *files}
+    assert not restore_work(work, fresh, []).written and (fresh / FIRST).read_bytes() == before
+    assert unpack_work(pack_work(fresh, [], keep_secrets=True), "zip", [])[FIRST].content == before
+
+
+@pytest.mark.slow
+def test_solved_lessons_are_not_masked(tmp_path):
+    for name, path in lessons.catalogue().items():
+        content = path.read_bytes()
+        assert mask_secrets(tmp_path, name, content) == content, name
