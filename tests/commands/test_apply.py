@@ -71,6 +71,19 @@ def test_omitted_fields_have_the_defaults_of_nack(go: Bench) -> None:
     assert actions(go("js apply --dry-run", body)) == ["unchanged"] * 4
 
 
+def test_a_consumer_keeps_the_omitted_fields_that_nack_keeps(go: Bench) -> None:
+    subject = f"{go.stream.lower()}.eu"
+    fields = {"filterSubject": subject, "maxDeliver": 3, "sampleFreq": "50", "inactiveThreshold": "1h"}
+    go("js apply", resources(stream(go.stream), consumer(description="old", **fields)))
+    before = go.info("work")["config"]
+    result = go("js apply", resources(consumer()))
+    assert go.info("work")["config"] == {key: value for key, value in before.items() if key != "description"}
+    assert mentions(result.notes[0], *fields)
+    go("js apply", resources(consumer(filterSubjects=[subject, f"{subject}2"], maxDeliver=-1)))
+    after = go.info("work")["config"]
+    assert (after.get("filter_subject"), len(after["filter_subjects"]), after["max_deliver"]) == (None, 2, -1)
+
+
 def test_applying_again_sends_no_change(go: Bench) -> None:
     assert set(actions(go("js apply", EVERY_FIELD))) == {"created"}
     again = go("js apply --trace", EVERY_FIELD)

@@ -54,8 +54,9 @@ async def apply(
     """Create or update streams, consumers and buckets from NACK resources.
 
     Reads the kinds Stream, Consumer, KeyValue and ObjectStore from YAML files, folders or the cell body.
-    Omitted fields have NACK's defaults. Other kinds are ignored, and so are the addresses and credentials in
-    the resources. This command is natslab's own: neither the nats CLI nor the NACK controller is involved.
+    Omitted fields have NACK's defaults, but an existing consumer keeps those that NACK keeps, such as its
+    filter and maxDeliver. Other kinds are ignored, and so are the addresses and credentials in the resources.
+    This command is natslab's own: neither the nats CLI nor the NACK controller is involved.
 
     All resources are checked first. Nothing is changed if one is invalid or would have to be removed and
     created again. A change that deletes stored messages needs --force, and is always refused on an attached

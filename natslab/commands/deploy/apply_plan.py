@@ -8,11 +8,12 @@ from typing import Any
 
 from natslab._util.escaping import one_line
 from natslab._util.subjects import covers
-from natslab._util.text import command, did_you_mean
+from natslab._util.text import command, did_you_mean, join_names
 from natslab.clients.jsapi import Api
 from natslab.commands.common.results import cli_count
 from natslab.commands.consumer.config_flags import unmatched_filters
 from natslab.commands.deploy import server_rules as rules
+from natslab.commands.deploy.nack_fields import KINDS
 from natslab.commands.deploy.nack_pedantic import predict_refusal
 from natslab.commands.deploy.nack_resources import Problems, Resource
 from natslab.commands.jetstream.config_schema import CONSUMER, STREAM
@@ -31,6 +32,15 @@ from natslab.errors import CommandError
 Diff = dict[str, tuple[Any, Any]]
 _EXPIRY_HORIZON = 10.0  # seconds; a message that a new maxAge removes this soon counts as lost
 _COMMAND_GROUPS = {"Stream": "stream", "Consumer": "consumer", "KeyValue": "kv", "ObjectStore": "object"}
+#: The consumer settings that both of NACK's controllers leave alone unless a resource sets one of the group.
+_KEPT_IF_OMITTED = (
+    ("filter_subject", "filter_subjects"),
+    ("priority_policy", "priority_groups", "priority_timeout"),
+    *zip(
+        "backoff flow_control idle_heartbeat inactive_threshold max_deliver max_expires mem_storage "
+        "pause_until sample_freq".split()
+    ),
+)
 
 
 @dataclass
@@ -304,10 +314,8 @@ class _Planner:
                 or "Add its Stream resource. streamName refers to the stream's spec.name.",
             )
         name, limit = resource.config["name"], self.limits.get("max_ack_pending", -1)
-        config = rules.complete_consumer(resource.config, stream, limit)
         current = rules.complete_consumer(consumers[name], {}, -1) if name in consumers else {}
-        if "pause_until" in current:
-            config.setdefault("pause_until", current["pause_until"])  # only `consumer resume` ends a pause
+        config = rules.complete_consumer(_keep_omitted(resource, current, stream), stream, limit)
         if current and config["ack_policy"] == "none" and "backoff" not in config:
             config["ack_wait"] = current.get("ack_wait", 0)  # NACK always sends one, but it has no effect
         step = Step(resource, config, current, diff_configs(current, config, CONSUMER) if current else {})
@@ -325,6 +333,28 @@ class _Planner:
             ]
         consumers[name] = config
         return step
+
+
+def _keep_omitted(
+    resource: Resource, current: Mapping[str, Any], stream: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return a consumer resource's configuration, plus the current settings that NACK keeps if omitted.
+
+    Adds a warning that names those which differ from what a new consumer would get.
+    """
+    kept: dict[str, Any] = {}
+    for group in _KEPT_IF_OMITTED:
+        if all(resource.config.get(name, "none") == "none" for name in group):
+            kept |= {name: current[name] for name in group if name in current}
+    config = {**resource.config, **kept}
+    fresh, updated = (rules.complete_consumer(each, stream, -1) for each in (resource.config, config))
+    differing = diff_configs(fresh, updated, CONSUMER).keys() & kept.keys() - {"pause_until"}
+    if names := [name for name, field in KINDS["Consumer"].items() if field.target in differing]:
+        resource.warnings.append(
+            f"it omits {join_names(names)}, so the consumer keeps what it has, as it would with NACK. To "
+            "change that, state a value, or use %js consumer edit."
+        )
+    return config
 
 
 def _keep_unmanaged(resource: Resource, current: Mapping[str, Any]) -> dict[str, Any]:
