@@ -111,7 +111,7 @@ def test_a_described_stream_is_created_and_then_made_to_match(lab):
         lab.run(f"stream rm {name} -f")
 
 
-def test_a_described_consumer_finds_its_stream(lab):
+def test_a_described_consumer_finds_its_stream(lab, tmp_path):
     for name in "A", "B":
         lab.run(f"stream add {name} --subjects {name} --defaults")
     lab.run("js consumer", "stream: B\nname: c\nmax_deliver: 3")
@@ -119,6 +119,9 @@ def test_a_described_consumer_finds_its_stream(lab):
     exported = repr(lab.run("consumer info B c --json"))
     assert lab.run("js consumer", exported).diff == {}
     assert lab.run("js consumer A", exported).stream_name == "A"
+    (file := tmp_path / "c.json").write_text('{"stream_name": "B", "name": "c", "max_deliver": 5}', "utf-8")
+    assert lab.run(f"consumer add --config '{file}'").diff == {"max_deliver": (4, 5)}
+    assert lab.run(f"consumer edit A c --config '{file}' -f").diff == {"max_deliver": (4, 5)}
     for line, body in ("js consumer A", "stream: B\nname: d"), ("js consumer", "name: d"):
         with pytest.raises(CommandError, match=r"(?s)\bA\b.*\bB\b"):
             lab.run(line, body)

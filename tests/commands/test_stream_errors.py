@@ -231,3 +231,11 @@ class TestErrorCodes:
         )
         with raises(CommandError, snapshot):
             go("errors ls '('")
+
+
+@pytest.mark.live
+@pytest.mark.parametrize(("storage", "limit"), [("file", "1.0 GiB"), ("memory", "256 MiB")])
+def test_a_stream_larger_than_the_server_names_the_limit(lab, storage, limit):
+    with pytest.raises(ClientError) as caught:
+        lab.run(f"stream add HUGE --subjects huge --max-bytes 4GiB --storage {storage} --defaults")
+    assert limit in caught.value.what and "delete" not in caught.value.hint

@@ -125,19 +125,12 @@ async def add(
     %%js consumer reads a YAML or JSON configuration from the cell body, in which `stream` and `name` may
     replace the arguments. Flags can set additional fields.
     """
-    base: dict[str, Any] = {}
     if config is not None and context.body is not None:
         raise CommandError(
             "The consumer's configuration was given both in the cell body and with --config.",
             "Provide the configuration in only one place.",
         )
-    if context.body is not None:
-        base = parse_config(context.body, {**FIELDS, "stream": TEXT, "stream_name": TEXT}, "consumer")
-        # `info --json` names the stream that it came from, which the command may replace.
-        stream = take_name(base, ["stream"], stream, "stream") or base.get("stream_name")
-        base.pop("stream_name", None)
-    elif config is not None:
-        base = read_config_file(config, FIELDS, "consumer")
+    base, stream = _read_config(context.body, config, stream)
     from_body = dict(base)
     wanted = apply_flags(flags, base)
     if context.body is not None:
@@ -151,6 +144,22 @@ async def add(
         return await _create_or_update(
             api, await pick_stream(api, stream, context.all), wanted, context.force
         )
+
+
+def _read_config(
+    body: str | None, path: Path | None, stream: str | None
+) -> tuple[dict[str, Any], str | None]:
+    """Return the configuration in a cell body or a file ({} without either), and the name of the stream.
+
+    That is `stream`, or else the one that the configuration names. Raises CommandError.
+    """
+    schema = {**FIELDS, "stream": TEXT, "stream_name": TEXT}
+    if body is not None:
+        config = parse_config(body, schema, "consumer")
+    else:
+        config = read_config_file(path, schema, "consumer") if path is not None else {}
+    origin = config.pop("stream_name", None)  # `info --json` names its stream, which the command may replace
+    return config, take_name(config, ["stream"], stream, "stream") or origin
 
 
 def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict[str, Any]:
@@ -348,11 +357,7 @@ async def edit(
             "Interactive editing is not supported.",
             "Use flags, or put the changes in the cell body of %%js consumer edit …",
         )
-    base: dict[str, Any] = {}
-    if context.body is not None:
-        base = parse_config(context.body, FIELDS, "consumer")
-    elif config is not None:
-        base = read_config_file(config, FIELDS, "consumer")
+    base, stream = _read_config(context.body, config, stream)
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         before = await fetch_consumer_info(api, stream, consumer)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 
 import nats.errors
 
-from natslab._util.text import join_names
+from natslab._util.escaping import one_line
+from natslab._util.text import format_size, join_names
+from natslab.clients.jsapi import JetStreamError
 from natslab.clients.jserrors import parse_api_subject
 from natslab.commands.common.context import Context
 from natslab.commands.jetstream.unreachable import (
@@ -16,13 +19,15 @@ from natslab.commands.jetstream.unreachable import (
     unreachable_servers,
 )
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, Timeout
+from natslab.servers.config.server import Limits
 from natslab.tape.subject import matches
 
 MIN_FREE_BYTES = 1 << 20  # a disk with less free space counts as full
+_NO_ROOM = re.compile(r"insufficient (storage|memory)")  # in a cluster, a reason for "no suitable peers"
 
 
 async def explain_failure(context: Context, error: NatslabError) -> NatslabError | None:
-    """Return a clearer error if `error` was caused by a full disk, a mapping or missing servers; else None.
+    """Return a clearer error if the cause is a full disk, a limit, a mapping or missing servers; else None.
 
     Queries the lab's monitoring endpoints; always None for an external target.
     """
@@ -31,6 +36,7 @@ async def explain_failure(context: Context, error: NatslabError) -> NatslabError
             return None
         return (
             _disk_full_error(context, error)
+            or await _oversized_stream_error(context, error)
             or await _mapped_subject_error(context, error)
             or await explain_missing_servers(context, error)
         )
@@ -51,6 +57,36 @@ def _disk_full_error(context: Context, error: NatslabError) -> NatslabError | No
             message = f"The disk on {server.name} is full, so nothing more can be stored."
             return type(error)(message, f"Free some space on the disk that holds {store}, then try again.")
     return None
+
+
+async def _oversized_stream_error(context: Context, error: NatslabError) -> NatslabError | None:
+    """Return an error that names the limit which a stream's max_bytes alone exceeds; else None."""
+    if not isinstance(error, JetStreamError) or not _NO_ROOM.search(error.description):
+        return None
+    fleet, size = context.lab.fleet, error.body.get("max_bytes") or 0
+    in_memory = error.body.get("storage") == "memory"
+    kind, setting = ("memory", "max_mem") if in_memory else ("storage", "max_file")
+    voters = fleet.topology.meta_group_of(origin_server(context))
+    capacities = [(await fleet.query(name, "jsz")).get("config", {}).get(f"max_{kind}", 0) for name in voters]
+    name = fleet.accounts.user(context.lab_user)[0] if context.lab_user else fleet.topology.default_account
+    limits = fleet.accounts.tenants[name].limits if name in fleet.accounts.tenants else Limits()
+    if 0 <= (limit := limits.js_memory if in_memory else limits.js_disk) < size:
+        owner, remedy = f"the account {name}", "raise the account's limit."
+    elif 0 < (limit := max(capacities, default=0)) < size:
+        owner = "a server of this lab"
+        remedy = f"raise the limit in a %%natslab conf cell: jetstream {{ {setting}: {-(-size // 2**30)}GB }}"
+    else:
+        return None
+    return JetStreamError(
+        f"There is not enough {kind} for stream {one_line(str(error.body.get('name')))}: its max_bytes is "
+        f"{format_size(size)}, but {owner} is limited to {format_size(limit)} (error {error.code}).",
+        f"Lower max_bytes, or {remedy}",
+        error.code,
+        error.status,
+        error.description,
+        error.subject,
+        error.body,
+    )
 
 
 async def _mapped_subject_error(context: Context, error: NatslabError) -> NatslabError | None:
