@@ -158,6 +158,8 @@ def admits_anonymous(kind: str, port: int) -> bool:
         ("authorization {users: [{user: u, permission {allow_responses: {}, sub: a}}]}", "permissions", None),
         ("authorization {auth_hook {users: [u]}}", "callout", ["$G"]),
         ("tls {verify: true}", "login", None),
+        ("tls {verify_and_map: true}", "login", None),
+        ("tls {verify: optional}", "login", ["clients"]),
         ("tls {verify: true}, allow_non_tls: true", "login", ["clients"]),
         ("root: operator.jwt", "login", None),
         ("jetstream {store: /data}", "storage", ["the server"]),

@@ -118,6 +118,11 @@ def _is_limited(limit: object) -> bool:
     return limit is not None and not str(limit).startswith("-")
 
 
+def _requires_certificate(tls: Settings) -> bool:
+    """Return whether a TLS block refuses a client without a certificate. `verify: optional` does not."""
+    return tls.get("verify") is True or (tls.get("verify_and_map") is True and not tls.get("verify"))
+
+
 def _maps_certificates(listener: Settings) -> bool:
     """Return whether a listener's TLS block sets `verify_and_map`."""
     return bool(_get_block(listener, "tls").get("verify_and_map"))
@@ -135,7 +140,7 @@ def _check_login(target: _AuditTarget) -> _Results:
         authorization = _get_block(block, "authorization") if name != "clients" else {}
         if name in ("cluster", "gateway"):
             yield name, authorization.get("user") or tls.get("ca_file")  # servers always verify each other
-        elif (tls.get("verify") or tls.get("verify_and_map")) and not block.get("allow_non_tls"):
+        elif _requires_certificate(tls) and not block.get("allow_non_tls"):
             yield name, True
         elif block.get("no_auth_user"):
             yield name, False
