@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
 
 import natslab
 from natslab import frontend
-from natslab._util import fence_hooks
+from natslab._util import fence_hooks, notices
 from natslab._util.aliases import AliasDict
 from natslab._util.text import available_hint
 from natslab.clients.client import Client
@@ -32,7 +32,8 @@ from natslab.servers.cluster import configuring, leaders, readiness
 from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.token_server import TokenServer
-from natslab.servers.config.server import MB, User
+from natslab.servers.config.link_permissions import find_trace_blocker
+from natslab.servers.config.server import MB, TRACES, User
 from natslab.servers.config.topology import (
     AuthMode,
     LabOptions,
@@ -164,6 +165,7 @@ class Lab(metaclass=_LabType):
         self.served: Metrics | None = None
         hub.explain_violation = lambda *violation: self.permissions.explain(*violation)
         self._watch = watch
+        self._trace_blocker = ""  # the link whose permissions have turned tracing off
         self._sources: list[Any] = []
         fence_hooks.active.add_lab(self)
 
@@ -388,6 +390,8 @@ class Lab(metaclass=_LabType):
             # Start the sources concurrently, so that the tape shows the servers getting ready.
             ready = asyncio.ensure_future(fleet.wait_ready(on_progress))
             fleet.connections.is_starting = True
+            for warning in lab._fit_tracing():
+                notices.warn(warning)
             try:
                 await lab._start_sources()
                 await ready
@@ -676,8 +680,29 @@ class Lab(metaclass=_LabType):
         )
         if result.restarted:
             self.run_coroutine(self.reconnected())
+        result.warnings += self._fit_tracing()
         self.refresh()
         return result
+
+    def _fit_tracing(self) -> list[str]:
+        """Turn message traces off while a link would drop traced messages, and on again afterwards.
+
+        Returns a warning if this call has turned them off.
+        """
+        servers = self.fleet.servers
+        is_custom = self.fleet.topology.imported or any(
+            s.overlay or s.has_custom_text for s in servers.values()
+        )
+        may_block = self._watch and is_custom and len(servers) > 1
+        link = find_trace_blocker({name: s.settings for name, s in servers.items()}) if may_block else ""
+        if bool(link) == bool(self._trace_blocker):
+            return []
+        self._trace_blocker, self.hub.trace = link, not link
+        warning = (
+            f"The permissions of {link} exclude {TRACES}, so the servers would drop traced messages. natslab "
+            "does not trace messages now, and its views cannot show their paths."
+        )
+        return [warning] if link else []
 
     def leader(self, stream: str | None = None, consumer: str | None = None) -> str:
         """Return the name of the server that leads a stream, its `consumer`, or by default the meta group.

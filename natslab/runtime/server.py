@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from natslab import frontend
-from natslab._util.notices import report_skip
+from natslab._util.notices import report_skip, warn
 from natslab.servers.cluster import upgrading
 from natslab.servers.process.server import HAS_LAME_DUCK, NO_LAME_DUCK, LogLine, Server
 
@@ -140,6 +140,8 @@ class LabServer:
         After a successful reload the lab polls its servers, so that the tape shows the change.
         """
         self._lab.do(self._server.reload(text))
+        for warning in self._lab._fit_tracing():
+            warn(warning)
         self._lab.look()  # a new mapping must be on the tape before the next message
 
     def rotate(self, certificate: str, key: str | None = None) -> None:
