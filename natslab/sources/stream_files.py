@@ -126,7 +126,11 @@ class BlockReader:
     @property
     def readable(self) -> bool:
         """Whether the stream has a msgs directory and is not encrypted."""
-        return self._msgs.is_dir() and not self.encrypted
+        try:
+            read_stamp(self._msgs)  # `is_dir` would open it, and on Windows a purge could then not rename it
+        except OSError:
+            return False
+        return not self.encrypted
 
     @property
     def encrypted(self) -> bool:
