@@ -213,11 +213,17 @@ def test_imported_files_must_still_fit_the_store() -> None:
     go("natslab up --from n1.conf --store data")
     go("natslab user add ann --account SHOP")
     fill()
+    go("stream edit ORDERS --max-bytes 1MB -f")
+    go("consumer add ORDERS work --pull --defaults")
     go("natslab down")
     assert_refused("up")
     for change, fact in [
         ({"jetstream": "key: another"}, KEY_VARIABLE),
         ({"jetstream": "key: open-sesame, domain: east"}, "east"),
+        ({"jetstream": "key: open-sesame, limits { duplicate_window: 1s }"}, "duplicate_window"),
+        ({"jetstream": "key: open-sesame, limits { max_ack_pending: 5 }"}, "work"),
+        ({"accounts": "SHOP { jetstream { max_ack_pending: 5 } }"}, "work"),
+        ({"accounts": "SHOP { jetstream { disk_max_stream_bytes: 1KB } }"}, "ORDERS"),
         ({"accounts": "SHOP {}"}, "SHOP"),
         ({"accounts": "STALL { jetstream: enabled }"}, "SHOP"),
     ]:

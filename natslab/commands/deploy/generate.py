@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from pathlib import Path
 from string import Template
 
 import click
 
+from natslab._util.escaping import one_line
+from natslab._util.files import MB, read_bytes
+from natslab._util.generated import may_replace
 from natslab._util.redaction import generate_password
 from natslab._util.text import join_names
 from natslab.commands.common.context import Context
@@ -26,6 +30,15 @@ _SERVER_FORMATS = {
     "compose": export_compose,
     "systemd": export_systemd,
     "helm": export_helm,
+}
+_CONFIGURATION = ("*.conf", b"server_name: ")
+#: The files that a format has for each server, cluster or account: a pattern, and a text that they contain.
+_PARTS = {
+    "conf": [_CONFIGURATION],
+    "compose": [_CONFIGURATION],
+    "systemd": [_CONFIGURATION, ("nats-*.service", b"Description=NATS server")],
+    "helm": [("*.values.yaml", b"fullnameOverride: ")],
+    "nack": [("*.yaml", b"apiVersion: jetstream.nats.io/")],
 }
 
 
@@ -86,9 +99,38 @@ async def generate(context: Context, format: str, folder: Path, force: bool) -> 
     chart. nack writes the streams, consumers and buckets as Kubernetes resources.
 
     The files contain no secrets, no messages, and nothing that natslab adds to observe a lab. A README in the
-    folder describes the next steps.
+    folder describes the next steps. The unchanged files of an earlier export in the folder are replaced, or
+    removed if the lab no longer has their server or account.
     """
     fleet = context.lab.fleet
     export = await export_nack(fleet) if format == "nack" else _SERVER_FORMATS[format](fleet)
     await asyncio.to_thread(write_files, export.files, folder, force)
-    return Generated(folder, export)
+    leftovers = await asyncio.to_thread(_find_leftovers, format, folder, export)
+    for path in filter(may_replace, leftovers):
+        with contextlib.suppress(OSError):  # it is reported as kept
+            path.unlink()
+    result = Generated(folder, export)
+    if removed := [path for path in leftovers if not path.exists()]:
+        result.notes.append(f"Removed from an earlier export: {_list_names(removed)}.")
+    if kept := [path for path in leftovers if path not in removed]:
+        result.warn(
+            f"The folder also has {_list_names(kept)}, which this lab does not use. natslab removes only "
+            "files that it wrote, and that have not changed since."
+        )
+    return result
+
+
+def _find_leftovers(format: str, folder: Path, export: Export) -> list[Path]:
+    """Return the files in `folder` that look like a part of this format, but are not in the export."""
+    leftovers = []
+    for pattern, marker in _PARTS[format]:
+        for path in sorted(folder.glob(pattern)):
+            with contextlib.suppress(OSError, ValueError):
+                if path.name not in export.files and path.is_file() and marker in read_bytes(path, MB):
+                    leftovers.append(path)
+    return leftovers
+
+
+def _list_names(paths: list[Path]) -> str:
+    """Return the names of files as a phrase."""
+    return join_names(one_line(path.name) for path in paths)

@@ -142,10 +142,11 @@ async def _try_reload(server: Server, new: Settings) -> bool:
         return False
     existing = server.overlay.get("accounts", {})
     added = [value for name, value in new.get("accounts", {}).items() if name not in existing]
+    has_imports = any(server.config.forwards_jetstream or account.get("imports") for account in added)
     try:
         await server.reload(overlay=new)
         # 2.15.1 activates the service imports only of accounts that existed before the reload.
-        if was_up and any(isinstance(account, dict) and account.get("imports") for account in added):
+        if was_up and has_imports:
             await server.reload(overlay=new)
     except NeedsRestart:
         return False

@@ -14,7 +14,6 @@ from typing import Any
 
 from nats.aio.client import Client
 
-from natslab._util import notices
 from natslab._util.listeners import Listeners
 from natslab._util.secret_detection import find_in_settings
 from natslab._util.text import major_minor
@@ -257,14 +256,7 @@ class ServerGroup(abc.ABC):
         if not subject.endswith(".RELOAD"):
             return await self.connections.request(connection, subject, body, server)
         async with self.connections.reloading(server):
-            reply = await self.connections.request(connection, subject, body, server)
-        voters = self.topology.meta_group_of(server)
-        if voters and server not in voters and "error" not in reply:
-            notices.warn(
-                f"{server} has no JetStream of its own, so after a reload its clients cannot use any. "
-                f"To restore that, run: %natslab restart {server}"
-            )
-        return reply
+            return await self.connections.request(connection, subject, body, server)
 
     def _notify(self, change: StateChange) -> None:
         """Pass a server's state change to each listener; exceptions go to the loop's exception handler."""

@@ -169,6 +169,7 @@ class Config:
     domain: str = ""  # the JetStream domain, in a lab with leafnodes
     trust: Trust | None = None  # operator mode: the accounts are JWTs, and not in the file
     callout: str = ""  # the public key of an auth callout service
+    forwards_jetstream: bool = False  # it has no JetStream, but its cluster or supercluster does
     endpoints: Endpoints = field(default_factory=Endpoints)
 
     def account(self, name: str) -> Account:

@@ -25,6 +25,7 @@ from natslab.servers.config.server import (
     Passwords,
     Target,
 )
+from natslab.servers.config.syntax import Settings
 from natslab.servers.config.trust import Trust
 
 LinkType: TypeAlias = Literal["route", "gateway", "leafnode"]
@@ -187,8 +188,8 @@ class Topology:
         """Return the name of a server's system account."""
         return SYS
 
-    def jetstream_settings(self, name: str) -> Mapping[str, object]:
-        """Return a server's `jetstream` block from the user's files."""
+    def imported_settings(self, name: str) -> Settings:
+        """Return the canonical settings that a server gets from the user's files."""
         return {}
 
     def gateway_peers(self, cluster: str) -> tuple[str, ...]:
@@ -339,6 +340,7 @@ class Topology:
                 remote=LeafRemote(hubs, passwords.peer, added) if hubs else None,
                 domain=self.domain_of(name),
                 trust=trust,
+                forwards_jetstream=not self.has_jetstream(name) and bool(self.meta_group_of(name)),
             )
         return configs
 

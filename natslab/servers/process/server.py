@@ -25,6 +25,7 @@ from natslab.clients.vacant_ports import VacantPorts
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
+from natslab.servers.config.forwarding import with_jetstream_imports
 from natslab.servers.config.keys import canonicalize
 from natslab.servers.config.links import RANDOM_PORT
 from natslab.servers.config.overlay import apply_overlay
@@ -367,7 +368,8 @@ class Server:
 
     def _merge_overlay(self, base: str, overlay: Settings) -> Settings:
         """Parse the configuration text `base`, and return its settings with `overlay` applied."""
-        return apply_overlay(canonicalize(syntax.parse(base, self.folder)), overlay)
+        settings = apply_overlay(canonicalize(syntax.parse(base, self.folder)), overlay)
+        return with_jetstream_imports(settings) if self.config.forwards_jetstream else settings
 
     def _effective_text(self) -> str:
         """Return the configuration text with the overlay applied, including passwords."""

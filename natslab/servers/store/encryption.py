@@ -10,43 +10,61 @@ from natslab._util.files import MB, read_bytes
 from natslab.servers.store.contents import ServerData, owner_of
 
 KEY_VARIABLE = "NATSLAB_STORE_KEY"
-#: The size of a meta.key (a nonce, a seed of 32 bytes and a tag of 16) -> the `cipher` that wrote it.
-_CIPHERS = {24 + 48: "chacha", 16 + 48: "aes"}
+_SEALED_SEED_SIZE = 48
+#: The size of a meta.key, which begins with a nonce -> the `cipher` that wrote it.
+_CIPHERS = {24 + _SEALED_SEED_SIZE: "chacha", 16 + _SEALED_SEED_SIZE: "aes"}
 
 
 class EncryptedFolder:
-    """The folder of an encrypted stream or meta group, whose meta.key is sealed with the server's key."""
+    """An encrypted folder, whose meta.key holds a seed that is sealed with the server's key.
 
-    def __init__(self, path: Path, *, is_meta: bool) -> None:
-        """Read the folder's meta.key. Raises OSError."""
-        self.path = path
-        self._sealed = read_bytes(path / "meta.key", MB)
-        self.cipher = _CIPHERS.get(len(self._sealed), "")
-        self._context = (path.name if is_meta else owner_of(path)) + path.name
+    The key is first derived for a `context` that names the folder; see decryptMeta in nats-server's
+    jetstream.go. Raises OSError.
+    """
+
+    def __init__(self, path: Path, context: str) -> None:
+        self.path, self._context = path, context
+        self._key_file = read_bytes(path / "meta.key", MB)
+        self.cipher = _CIPHERS.get(len(self._key_file), "")
 
     def opens_with(self, key: str) -> bool:
-        """Return whether nats-server can decrypt it with this key; see decryptMeta in its jetstream.go."""
+        """Return whether nats-server can decrypt the folder with this key."""
+        return bool(self._read_seed(key))
+
+    def decrypt(self, content: bytes, key: str) -> bytes:
+        """Return the plain text of the folder's meta.inf; b"" if the key is wrong."""
+        seed = self._read_seed(key)
+        return seed and self._unseal(content, seed)
+
+    def _read_seed(self, key: str) -> bytes:
+        """Return the seed in meta.key; b"" if the key is wrong."""
+        derived = hmac.digest(os.fsencode(key), os.fsencode(self._context), "sha256")
+        return self._unseal(self._key_file, derived) if self.cipher else b""
+
+    def _unseal(self, content: bytes, secret: bytes) -> bytes:
+        """Return the plain text of a nonce followed by cipher text; b"" if `secret` did not seal it."""
         from cryptography.exceptions import InvalidTag  # other stores need no cryptography
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
         from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_decrypt
         from nacl.exceptions import CryptoError
 
-        derived = hmac.digest(os.fsencode(key), os.fsencode(self._context), "sha256")
-        nonce, sealed = self._sealed[:-48], self._sealed[-48:]
+        nonce_size = len(self._key_file) - _SEALED_SEED_SIZE
+        nonce, sealed = content[:nonce_size], content[nonce_size:]
         try:
             if self.cipher == "aes":
-                AESGCM(derived).decrypt(nonce, sealed, None)
-            else:
-                crypto_aead_xchacha20poly1305_ietf_decrypt(sealed, None, nonce, derived)
+                return AESGCM(secret).decrypt(nonce, sealed, None)
+            return crypto_aead_xchacha20poly1305_ietf_decrypt(sealed, None, nonce, secret)
         except (InvalidTag, CryptoError):
-            return False
-        return True
+            return b""
 
 
 def find_encrypted(data: ServerData) -> list[EncryptedFolder]:
     """Return a server's encrypted folders, except those with a damaged meta.key. Raises OSError."""
     paths = [path for path in (*data.streams, data.meta) if path and os.path.isfile(path / "meta.key")]
-    folders = (EncryptedFolder(path, is_meta=path == data.meta) for path in paths)
+    folders = (
+        EncryptedFolder(path, (path.name if path == data.meta else owner_of(path)) + path.name)
+        for path in paths
+    )
     return [folder for folder in folders if folder.cipher]
 
 

@@ -19,7 +19,7 @@ from natslab.servers.config.server import LAB, LEARNER, SYS, Account, User
 from natslab.servers.config.syntax import Settings
 from natslab.servers.config.topology import DEFAULT_CLUSTER, Topology
 from natslab.servers.process.releases import API_LEVELS
-from natslab.servers.store import contents, encryption, record
+from natslab.servers.store import contents, encryption, limits, record
 from natslab.servers.store.contents import ServerData
 from natslab.servers.store.record import Place, Record, StoredAccount
 
@@ -54,6 +54,7 @@ class Store:
             self._check_system_account()
             self._check_version()
             self._restore_settings()
+            self._check_limits()
         except OSError as error:
             raise LabError(
                 f"{error.filename or folder} cannot be read: {str(error.strerror).lower()}.",
@@ -180,7 +181,8 @@ class Store:
             name
             for name in enabled
             if wanted[name].cluster
-            or self.requested.jetstream_settings(name).get("extension_hint") == "will_extend"
+            or _get(self.requested.imported_settings(name), "jetstream").get("extension_hint")
+            == "will_extend"
         }
         if joining != clustered or not alone <= enabled - joining:
             places = {name: "a cluster" if name in clustered else "no cluster" for name in self._data}
@@ -221,6 +223,25 @@ class Store:
             if not wanted.get(name) and not any(account.get("jetstream") for account in configured):
                 state = "which would have no JetStream" if name in wanted else "which this lab would lack"
                 raise self._refusal(f"has streams of the account {name}, {state}")
+
+    def _check_limits(self) -> None:
+        """Raise LabError if a limit in the lab's files would make a server leave out something stored."""
+        for name, data in self._data.items():
+            kept = self.settings.get(name, {})
+            keys = _find_keys(self.topology, name, kept)
+            files = self.topology.imported_settings(name)
+            for stream in data.streams:
+                blocks = (("jetstream", "limits"), ("accounts", contents.owner_of(stream), "jetstream"))
+                # A limit from `kept` cannot be changed before the lab runs, so it is no reason to refuse.
+                server, account = (
+                    {key: value for key, value in _get(files, *path).items() if key not in _get(kept, *path)}
+                    for path in blocks
+                )
+                for excess in limits.find_excess(stream, server, account, keys):
+                    raise LabError(
+                        f"The store {self.folder} has {excess}, so {name} would start without it.",
+                        "Relax that limit in the files. To keep it, first change the stream or consumer.",
+                    )
 
     def _restore_settings(self) -> None:
         """Fill in `settings`. Raises LabError if the key of an encrypted server is missing or wrong."""
@@ -298,9 +319,17 @@ class Store:
         return record.format_command(Topology(tuple(self._data), clusters=sizes, auth=auth))
 
 
+def _get(settings: Settings, *path: str) -> Settings:
+    """Return the block at a path of keys; {} if it is missing or is not a map."""
+    for key in path:
+        block = settings.get(key)
+        settings = block if isinstance(block, dict) else {}
+    return settings
+
+
 def _find_keys(topology: Topology, name: str, settings: Settings) -> list[str]:
     """Return the key and any previous key of a server with this overlay; none if it does not encrypt."""
-    block = {**topology.jetstream_settings(name), **settings.get("jetstream", {})}
+    block = _get(topology.imported_settings(name), "jetstream") | _get(settings, "jetstream")
     return [str(block[field]) for field in ("key", "prev_key") if block.get("key") and block.get(field)]
 
 

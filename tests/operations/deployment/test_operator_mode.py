@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from natslab import Lab
 from natslab.auth import claims, keys
 from natslab.errors import LabError, NatslabError
 
@@ -100,11 +101,34 @@ def test_limits_are_kept_or_listed_as_changes(write, read):
     bank = account("BANK", {"disk_storage": 1, "tiered_limits": {"R1": {"disk_storage": 10**6}}})
     topology = read(write("a.conf", configuration(shop, bank, account("OPS"))))
     accounts = topology.plans["a"].settings["accounts"]
-    assert accounts["SHOP"]["limits"] == {"max_subscriptions": 50, "max_payload": -1, "max_leafnodes": -1}
+    assert accounts["SHOP"]["limits"] == {
+        "max_connections": 0,
+        "max_subscriptions": 50,
+        "max_payload": -1,
+        "max_leafnodes": -1,
+    }
     jetstream = {"max_mem": 0, "max_file": -1, "max_ack_pending": 7, "max_bytes_required": True}
-    assert [accounts[name].get("jetstream") for name in ("SHOP", "BANK", "OPS")] == [jetstream, True, None]
+    tier = {"max_mem": 0, "max_file": 10**6}
+    assert [accounts[name].get("jetstream") for name in ("SHOP", "BANK", "OPS")] == [jetstream, tier, None]
     assert all(word in effects(topology, "account SHOP") for word in ("max_connections", "permissions"))
-    assert "tiered" in effects(topology, "account BANK") and not effects(topology, "account OPS")
+    assert not effects(topology, "account OPS")
+
+
+def test_a_limit_of_zero_allows_nothing_in_the_lab(write):
+    path = write("a.conf", configuration(account("SHOP", {"disk_storage": -1}), account("BANK", {"conn": 0})))
+    with Lab.start(files=path) as lab:
+        lab.run("natslab user add ann --account BANK")
+        lab.run("pub orders tea")
+        with pytest.raises(NatslabError, match=r"(?i)maximum|limit"):
+            lab.run("pub orders tea --user ann")
+
+
+def test_tiered_limits_are_refused_in_a_cluster(write, read):
+    bank = configuration(account("BANK", {"tiered_limits": {"R3": {"disk_storage": 10**6}}}))
+    routes = "routes: ['nats://a:6222', 'nats://b:6222']"
+    files = [write(f"{name}.conf", f"{bank}cluster {{ name: C, port: 6222, {routes} }}") for name in "ab"]
+    with pytest.raises(LabError, match="BANK"):
+        read(*files)
 
 
 @pytest.mark.parametrize("file", ["etc/a.conf", "compose.yaml"])

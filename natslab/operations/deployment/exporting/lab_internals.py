@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from natslab.operations.deployment.importing.definition import as_list, maps_in
 from natslab.operations.deployment.importing.topology import ImportedTopology
-from natslab.servers.config import overlay
+from natslab.servers.config import forwarding, overlay
 from natslab.servers.config.server import LAB, TRACES, WATCHED
 from natslab.servers.config.syntax import Settings
 
@@ -95,7 +95,7 @@ def _restore(block: Settings, own: Settings, tuned: tuple[str, ...], kept: tuple
 
 
 def _remove_observer(settings: Settings, own: Settings) -> None:
-    """Remove the account LAB, the exports to it, and the flags that let message traces cross accounts."""
+    """Remove the account LAB, the exports and imports that natslab added, and its flags for traces."""
     accounts, own_accounts = block_of(settings, "accounts"), block_of(own, "accounts")
     accounts.pop(LAB, None)
     if LAB in own_accounts:
@@ -107,6 +107,8 @@ def _remove_observer(settings: Settings, own: Settings) -> None:
             for entry in maps_in(account.pop(key, None)):
                 if entry in written:
                     shared.append(entry)
+                elif entry == forwarding.api_entries(settings.get("system_account"))[key]:
+                    continue
                 elif entry.get("stream") in WATCHED:  # natslab added it, or added LAB to the user's
                     is_for_lab = entry.get("accounts", [LAB])[-1] == LAB
                     original = entry | {"accounts": entry.get("accounts", [])[:-1]}

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 
 from natslab._util.subjects import covers
 from natslab.auth.claims import Claims, read_unverified
+from natslab.errors import LabError
 from natslab.operations.deployment.importing.definition import as_map, maps_in
 from natslab.servers.config.syntax import Settings
 
@@ -32,13 +33,19 @@ _JETSTREAM = {
 class AccountConverter:
     """Converts accounts, given public key -> `claims`, public key -> `names`, and the system accounts' keys.
 
-    nats-server must have decoded the JWTs already, so their fields have the right types. `differences`
-    collects (setting, effect) for whatever the converted accounts do differently.
+    `clustered` is whether the lab has a cluster. nats-server must have decoded the JWTs already, so their
+    fields have the right types. `differences` collects (setting, effect) for whatever the converted accounts
+    do differently.
     """
 
     def __init__(
-        self, claims: Mapping[str, Claims], names: Mapping[str, str], system_keys: Iterable[str]
+        self,
+        claims: Mapping[str, Claims],
+        names: Mapping[str, str],
+        system_keys: Iterable[str],
+        clustered: bool,
     ) -> None:
+        self._clustered = clustered
         self._claims, self._names, self._system_keys = claims, names, set(system_keys)
         self.differences: list[tuple[str, str]] = []
 
@@ -89,7 +96,6 @@ class AccountConverter:
             "auth callout": as_map(nats.get("authorization")).get("auth_users"),
             "trace destination": nats.get("trace"),
             "cluster traffic setting": nats.get("cluster_traffic") == "owner",
-            "tiered limits": as_map(nats.get("limits")).get("tiered_limits"),
         }
         for feature in filter(unused.get, unused):
             self._report(key, f"runs without its {feature}")
@@ -97,15 +103,25 @@ class AccountConverter:
             self._report(key, "is named after its public key, because a lab cannot use its name")
 
     def _convert_limits(self, key: str, limits: Claims) -> Settings:
-        """Return the `limits` and `jetstream` settings for a JWT's limits."""
+        """Return the `limits` and `jetstream` settings for a JWT's limits. Raises LabError."""
         account: Settings = {"limits": _pick(limits, _LIMITS)}
-        # An absent field is 0, which allows nothing. The lab's own clients and leafnodes could not connect.
-        if zero := [setting for setting in _LIMITS if setting not in account["limits"]]:
-            self._report(key, f"has no limit for {', '.join(zero)}, although its JWT allows 0")
-        if tiers := as_map(limits.get("tiered_limits")):  # a server then ignores the other JetStream limits
-            account["jetstream"] = any(_has_storage(as_map(tier)) for tier in tiers.values())
-        elif _has_storage(limits):
-            account["jetstream"] = {"max_mem": 0, "max_file": 0} | _pick(limits, _JETSTREAM)
+        zero = [setting for setting in _LIMITS if setting not in account["limits"]]  # an absent field is 0
+        if zero and key in self._system_keys:
+            self._report(key, f"has no limit for {', '.join(zero)}, so that natslab can use it")
+        elif zero:
+            account["limits"] |= dict.fromkeys(zero, 0)
+            self._report(key, f"allows nothing for {', '.join(zero)}, as its JWT says")
+        tiers = as_map(limits.get("tiered_limits"))  # a server then ignores the other JetStream limits
+        if any(_has_storage(as_map(tier)) for tier in tiers.values() or [limits]):
+            if tiers and self._clustered:
+                raise LabError(
+                    f"The account {self._names[key]} has JetStream limits for each number of replicas "
+                    "(tiers), which a cluster can enforce only with your signing keys.",
+                    "In a copy of the file, give it untiered limits or remove it from resolver_preload. Or "
+                    "import a single server, with --ignore-external.",
+                )
+            applied = as_map(tiers.get("R1")) if tiers else limits  # without a cluster, all streams are R1
+            account["jetstream"] = {"max_mem": 0, "max_file": 0} | _pick(applied, _JETSTREAM)
         return account
 
     def _convert_export(self, key: str, export: Claims) -> Settings:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from natslab.operations.deployment.importing.definition import as_list, as_map
 from natslab.servers.config import syntax
 from natslab.servers.config.confining import check_loopback_only
+from natslab.servers.config.forwarding import with_jetstream_imports
 from natslab.servers.config.keys import canonicalize
 from natslab.servers.config.overlay import ALIAS_PREFIX, iter_users, login_name, merge
 from natslab.servers.config.server import LAB, LEARNER, Account, Config, User
@@ -54,7 +55,7 @@ class ImportedConfig(Config):
         settings["accounts"] = merge(settings["accounts"], lab["accounts"])
         self._exempt_from_callout(settings)
         check_loopback_only(settings)
-        return syntax.dumps(settings)
+        return syntax.dumps(with_jetstream_imports(settings) if self.forwards_jetstream else settings)
 
     def _additions(self) -> tuple[Account, ...]:
         """Return what the lab adds to this server's accounts: its own accounts and users."""

@@ -79,7 +79,8 @@ class _Importer:
             server.name: server for server in sorted(servers, key=lambda server: server.name in leafs)
         }
         self._settings = {name: copy.deepcopy(server.settings) for name, server in self._servers.items()}
-        replace_operator([server for server in servers if server.has_operator], self._settings, self._report)
+        with_operator = [server for server in servers if server.has_operator]
+        replace_operator(with_operator, self._settings, self._report, clustered=bool(network.clusters))
         taken = {
             account for settings in self._settings.values() for account in settings.get("accounts") or ()
         }

@@ -45,12 +45,13 @@ def read_operator(settings: Settings, locate: Callable[[Path], Path | str | None
 
 
 def replace_operator(
-    servers: Sequence[ServerDefinition], settings: Mapping[str, Settings], report: Report
+    servers: Sequence[ServerDefinition], settings: Mapping[str, Settings], report: Report, *, clustered: bool
 ) -> None:
     """Give servers in operator mode the accounts that any of them preloads, changing `settings` in place.
 
     The accounts have no users: those are not in a server's files. Whatever else differs from the JWTs is
-    added to `report`. Raises LabError if nats-server would refuse the accounts.
+    added to `report`. Raises LabError if nats-server would refuse the accounts, or if the lab is
+    `clustered` and could not enforce their limits.
     """
     claims = {
         key: read_unverified(str(token))
@@ -68,7 +69,7 @@ def replace_operator(
     names = _choose_names(dict.fromkeys(keys), claims)
     for remote in remotes:
         remote["account"] = names[str(remote["account"])]
-    converter = AccountConverter(claims, names, system_keys.values())
+    converter = AccountConverter(claims, names, system_keys.values(), clustered)
     accounts = {name: converter.convert(key) for key, name in names.items()}
     _check_accounts(servers, accounts)
     for server in servers:

@@ -123,9 +123,9 @@ class ImportedTopology(Topology):
         """Return the name of a server's system account."""
         return str(self.plans[name].settings["system_account"])
 
-    def jetstream_settings(self, name: str) -> Mapping[str, object]:
-        """Return a server's `jetstream` block from the user's files."""
-        return as_map(self.plans[name].settings.get("jetstream"))
+    def imported_settings(self, name: str) -> Settings:
+        """Return the canonical settings that a server gets from the user's files."""
+        return self.plans[name].settings
 
     def has_jetstream(self, name: str) -> bool:
         """Return whether JetStream is enabled on a server."""
@@ -137,7 +137,8 @@ class ImportedTopology(Topology):
 
     def domain_of(self, name: str) -> str:
         """Return a server's JetStream domain; "" if it has none."""
-        return str(self.jetstream_settings(name).get("domain", "")) if name in self.names else ""
+        settings = self.plans[name].settings if name in self.names else {}
+        return str(as_map(settings.get("jetstream")).get("domain", ""))
 
     def leaf_connections(self, name: str) -> int:
         """Return how many leafnode connections a server opens."""
