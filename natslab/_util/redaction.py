@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable
 
 from natslab._util.display_redaction import protect_shell
-from natslab._util.secret_detection import NATS_CREDENTIAL, find_passwords
+from natslab._util.secret_detection import NATS_CREDENTIAL
 from natslab._util.text import redact_urls
 from natslab._util.user_secrets import MASK as MASK
 from natslab._util.user_secrets import Secrets, list_encodings
@@ -51,16 +51,6 @@ def redact_registered(text: str) -> str:
     for secrets in tuple(lab_secrets):
         text = secrets.mask_names(text)
     return _LONG_WORD.sub(lambda match: _mask_word(match[0]), text)
-
-
-def redact_value(value: str) -> str:
-    """Return a string that a cell displays, such as `lab.url`, without the passwords of any lab."""
-    for secrets in tuple(lab_secrets):
-        if secrets.is_password(value):
-            return MASK
-        for password in filter(secrets.is_password, find_passwords(value)):
-            value = value.replace(f":{password}@", f":{MASK}@")
-    return redact_registered(value)
 
 
 def redact_display(text: str) -> str:

@@ -219,7 +219,6 @@ class Loaded:
 
     def __init__(self, ip: Any) -> None:
         self.ip = ip
-        self._str_formatter = ip.display_formatter.formatters["text/plain"].lookup_by_type(str)
         self.cell_transformer = CellTransformer()
         self.display_transformer = DisplayTransformer()
         self.proofs = ProofTransformer()
@@ -246,8 +245,8 @@ class Loaded:
     def install(self) -> None:
         """Register the magics, transformers, completer and comm targets, and start warming up natslab.
 
-        It also redacts displayed strings, shortens interrupt messages, adds hints for pasted code, starts a
-        tick in a kernel, and starts the supervisor process, ignoring its errors.
+        It also shortens interrupt messages, adds hints for pasted code, starts a tick in a kernel, and starts
+        the supervisor process, ignoring its errors.
         """
         ip = self.ip
         keep_parent_current(getattr(ip, "kernel", None))
@@ -259,7 +258,6 @@ class Loaded:
             ip.register_magic_function(needs_local_scope(no_var_expand(run)), "line_cell", name)
         ip.input_transformers_cleanup.insert(0, self.cell_transformer)
         ip.ast_transformers += self._ast_transformers()
-        ip.display_formatter.formatters["text/plain"].for_type(str, _print_redacted)
         self._restore_interrupts = interrupts.install(ip, self._explain_timeout)
         completer = getattr(ip, "Completer", None)
         if completer is not None and hasattr(completer, "custom_matchers"):
@@ -487,7 +485,6 @@ class Loaded:
         matchers = getattr(getattr(ip, "Completer", None), "custom_matchers", [])
         if self._matcher in matchers:
             matchers.remove(self._matcher)
-        ip.display_formatter.formatters["text/plain"].for_type(str, self._str_formatter)
         if self._restore_interrupts is not None:
             self._restore_interrupts()
         if self._tick is not None:
@@ -535,21 +532,11 @@ def _create_matcher(completer: Any) -> Callable[..., Any]:
     return context_matcher(identifier="natslab", priority=1000.0)(complete) if context_matcher else complete
 
 
-def _print_redacted(text: str, printer: Any, cycle: bool) -> None:
-    """Print a string's repr with registered secrets masked, as IPython's formatter for `str`.
-
-    A notebook stores each cell's value, and `lab.url` or `lab.login` would put a password there.
-    """
-    from natslab._util.redaction import redact_value
-
-    printer.text(repr(redact_value(text)))
-
-
 _loaded: Loaded | None = None
 
 
 def load(ip: Any) -> None:
-    """Install the magics, completion and output redaction in the shell, for `%load_ext natslab`.
+    """Install the magics and completion in the shell, for `%load_ext natslab`.
 
     Uninstalls them from any other shell first. Starts the supervisor, and a warm-up thread that rejoins a
     saved class. Does nothing if natslab is installed in this shell already.

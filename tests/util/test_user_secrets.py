@@ -12,7 +12,7 @@ import pytest
 
 import natslab
 from natslab import CommandError
-from natslab._util.redaction import generate_password, redact, redact_value
+from natslab._util.redaction import generate_password, redact, redact_display
 from natslab._util.secret_detection import SecretValue, find_in_arguments
 from natslab._util.user_secrets import Secrets
 from natslab.cli import exploring
@@ -146,8 +146,8 @@ def test_imported_password_is_masked(tmp_path, password):
         assert program.log() == "****\n"
         assert [e.payload for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Pub)] == [b"****"]
         assert lab.server("n1").log(grep="****") and not lab.server("n1").log(grep=f'{password}"]')
-        assert ":****@" in redact_value(lab.url) and redact_value(lab.login["password"]) == "****"
-    assert redact_value(password) == password
+        assert ":****@" in redact_display(lab.url) and redact_display(repr(lab.login["password"])) == "'****'"
+    assert redact_display(repr(password)) == repr(password)
 
 
 def test_configured_password_and_inherited_url_are_masked(nats_lab, monkeypatch):

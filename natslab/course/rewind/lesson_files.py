@@ -13,6 +13,7 @@ from pathlib import Path
 
 from natslab._system.files import ensure_private_folder
 from natslab._util.files import MB, LimitError, read_bytes, write_atomic
+from natslab._util.generated import may_replace
 from natslab.course.fence.hooks import Hooks
 from natslab.course.lessons.lesson_copy import LessonCopy
 from natslab.course.lessons.lessons import BACKUP_PREFIX
@@ -90,6 +91,14 @@ class LessonFiles:
         versions = {self._latest[path]} if path in self._latest else self._list_versions(path)
         return bool(versions) and hash_content(content) not in versions
 
+    def _may_replace(self, path: Path) -> bool:
+        """Return whether a file is known to hold only what a cell wrote."""
+
+        def is_from_cell(content: bytes) -> bool:
+            return bool(self._list_versions(path)) and not self._is_edited(path, content)
+
+        return may_replace(path, proof=is_from_cell, follow_link=True)
+
     def find_edited_target(self, source: str) -> Path | None:
         """Return the file of a `%%writefile` cell if the learner has edited it."""
         try:
@@ -129,7 +138,7 @@ class LessonFiles:
         try:
             self._touched, self._copies = touched, {}
             if report is not None:  # also the edited ones, because the kernel may die
-                self._endangered = {p: before[p] for p in before if p in edited or not self._list_versions(p)}
+                self._endangered = {p: before[p] for p in before if not self._may_replace(p)}
             yield
         finally:
             endangered, self._touched, self._endangered = self._endangered, None, {}
