@@ -207,7 +207,9 @@ class Rewinder:
                     )
         elif target and target.is_check and self._session.lab is not None:
             above = [c for c in solutions if c.section == target.section and c.index < target.index]
-            if above and self._page.has_unrun_change(above[-1], self.history.runs.get(above[-1].id)):
+            if not above or not self._shell.is_valid(self._page.read_source(above[-1])):
+                return  # code with a syntax error cannot run, and the check has the hints
+            if self._page.has_unrun_change(above[-1], self.history.runs.get(above[-1].id)):
                 raise LabError(
                     "Nothing was checked, because you have changed your solution without running it.",
                     "Run your solution, and then this check.",

@@ -47,7 +47,6 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
             notebook.metadata.natslab.finished_earlier = False
         nbformat.write(notebook, notebooks[number])
     os.utime(notebooks["01"], (time.time() + 1,) * 2)  # the latest, however coarse the file system's clock
-    ids = [cell.id for cell in notebook.cells]
 
     page = browser.new_page(viewport={"width": 1000, "height": 900})
     urls = []
@@ -76,7 +75,7 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
 
     expect(course.locator(".nlc-next")).to_contain_text("01")
     course.get_by_role("button", name="Continue").click()
-    wait_until_selected(page, ids[ids.index(ran[-1]) + 1])
+    wait_until_selected(page, ran[-1])  # a solution, whose check has not run
     expect(page.get_by_role("button", name="Resume here")).to_be_visible(timeout=SLOW)
     expect(page.locator(".jp-Cell.jp-mod-active")).to_be_in_viewport(timeout=SLOW)
 

@@ -129,6 +129,8 @@ def test_a_check_refuses_a_solution_that_was_changed_but_not_run(learner):
     learner.front_end.sources["70-gap"] = "solved = True"
     assert learner.run("check").error.startswith("LabError")
     assert progress.read_records(learner.folder) == []
+    assert learner.front_end.run("70-gap", "solved = )").error
+    assert "[/]" in learner.go("check")
     learner.front_end.run("70-gap", "solved = True")
     learner.front_end.sources["70-gap"] = "solved = True  # a comment changes nothing"
     assert "[x]" in learner.go("check")
