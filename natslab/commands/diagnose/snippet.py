@@ -15,12 +15,12 @@ import click
 from natslab import frontend
 from natslab._system.signals import Signal
 from natslab._util.escaping import escape_controls
-from natslab._util.files import write_atomic
+from natslab._util.generated import check_outputs, write_output
 from natslab._util.text import command, pluralize
 from natslab._util.varying import mark_varying
 from natslab.commands.common.card import heading_html
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, FILE, flag, switch
+from natslab.commands.common.flags import DURATION, FILE, REPLACE, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.diagnose.run_reports import record_report
 from natslab.commands.diagnose.why import MAX_SHOWN, WhyCard
@@ -223,6 +223,7 @@ def _write_output(snippet: Snippet, text: str) -> None:
 @flag("--python", type=FILE, help="Python interpreter to use, such as that of another environment")
 @flag("--report", type=FILE, help="write a reproduction to this Markdown file, for a bug tracker")
 @switch("--all", help="also remark on ordinary facts, not only on losses, repeats, refusals and stalls")
+@REPLACE
 @ALLOW_UNCONFINED
 def snippet(
     context: Context,
@@ -235,6 +236,7 @@ def snippet(
     python: str | None,
     report: str | None,
     all: bool,
+    force: bool,
     allow_unconfined: bool,
 ) -> SnippetCard:
     """Run pasted NATS code unchanged, show what it does, and explain any surprise.
@@ -263,7 +265,7 @@ def snippet(
         source, words = Source.from_file(Path(words[0]).expanduser(), language), words[1:]
     else:
         raise CommandError("There is no code to run.", "Name a file, or paste code below %%natslab snippet.")
-    target = _check_report(report, source)
+    target = _check_report(report, source, force)
     policy, current = Policy(allow_unconfined, is_snippet=True), context.session.lab
     own_ports = current.program_manager.list_ports() if current else []
     check(source, words, python, policy, own_ports)  # before --fresh replaces the lab
@@ -298,14 +300,14 @@ def snippet(
         result.exits(_TIMED_OUT)
     if target is not None:
         try:
-            write_atomic(target, format_report(running, result.answers))
+            write_output(target, format_report(running, result.answers), force=force)
         except OSError as e:
             raise CommandError(f"{target} cannot be written: {e.strerror}.", "Choose another path.") from None
         result.notes.append(f"The report is in {report}. Read it before you publish it.")
     return result
 
 
-def _check_report(report: str | None, source: Source) -> Path | None:
+def _check_report(report: str | None, source: Source, force: bool) -> Path | None:
     """Return the path for a report. Raises CommandError if it is unsuitable, before anything has run."""
     if report is None:
         return None
@@ -316,4 +318,5 @@ def _check_report(report: str | None, source: Source) -> Path | None:
         )
     if path.is_dir() or not path.parent.is_dir():
         raise CommandError(f"{report} cannot be written.", "Name a file in a folder that exists.")
+    check_outputs(path, force=force)
     return path

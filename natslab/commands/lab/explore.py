@@ -12,11 +12,20 @@ import click
 from natslab import frontend
 from natslab._system.files import is_executable
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_flag, split_commas, switch
+from natslab.commands.common.flags import (
+    COUNT,
+    DURATION,
+    FILE,
+    REPLACE,
+    flag,
+    multi_flag,
+    split_commas,
+    switch,
+)
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.lab.programs import ALLOW_UNCONFINED, parse_secrets, parse_variables
 from natslab.errors import CommandError, LabError
-from natslab.playback.result_folder import find_result
+from natslab.playback.result_folder import check_result_folder, find_result
 from natslab.playback.view import Picture
 from natslab.runtime.lab import open as open_tape
 from natslab.tools.explorer import diagram
@@ -96,6 +105,7 @@ if TYPE_CHECKING:
 )
 @flag("--user", help="with --from, the user that the program logs in as")
 @flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
+@REPLACE
 @ALLOW_UNCONFINED
 def explore(
     context: Context,
@@ -104,6 +114,7 @@ def explore(
     env: tuple[str, ...],
     secret: tuple[str, ...],
     out: Path | None,
+    force: bool,
     **options: Any,
 ) -> Exploration:
     """Find your program's bugs by injecting a fault at each point of its conversation with NATS.
@@ -114,7 +125,8 @@ def explore(
     server. A program that stops taking work has failed, and one that exits by itself gets a note.
 
     With --workload, a run also fails if that command fails, or if a stream has fewer messages than without
-    faults. Create streams with --setup. If you add --reset, the program runs in the current folder.
+    faults. A stream that has more is reported, and fails the run with --exactly-once. Create streams with
+    --setup.
 
     For a stricter check, write a scenario: a Python file, or the cell body. It lists the FAULTS to try, and
     may set COPIES, PAUSE, SERVERS, IGNORE and PROGRAMS. It defines the async functions setup, workload,
@@ -127,7 +139,7 @@ def explore(
     from natslab.tools.explorer import explorer, scenario
     from natslab.tools.explorer.result import Interrupted
 
-    out, source = check_out_folder(out), None
+    out, source = check_out_folder(out, force), None
     for name in ("workload", "setup", "reset"):
         options[name] = options[name] and fill_in(options[name])
     if context.body:
@@ -144,7 +156,7 @@ def explore(
             result.prefix, result.arguments = "%%natslab", result.arguments[1:]
         elif context.session.namespace is not None:
             result.prefix = "%natslab"
-        result.notes += save_finding(result.finding, out)
+        result.notes += save_finding(result.finding, out, force)
 
     try:
         result = explorer.explore(
@@ -178,21 +190,25 @@ def expand_folder(folder: Path) -> Path:
     return folder
 
 
-def check_out_folder(folder: Path | None) -> Path | None:
-    """Return the value of --out with `~` expanded. Raises CommandError if it cannot be a folder."""
+def check_out_folder(folder: Path | None, force: bool) -> Path | None:
+    """Return the value of --out with `~` expanded. Raises CommandError if no run can be saved there."""
+    from natslab.tools.explorer.result import LOG
+
     if folder is not None and (folder := expand_folder(folder)).exists() and not folder.is_dir():
         raise CommandError(f"{folder} is not a folder.", "Specify a folder with --out.")
+    if folder is not None:
+        check_result_folder(folder, "run", [LOG], force=force)
     return folder
 
 
-def save_finding(finding: Finding | None, folder: Path | None) -> list[str]:
+def save_finding(finding: Finding | None, folder: Path | None, force: bool) -> list[str]:
     """Save a run in `folder` if both are given; return notes on a failure, and on an earlier run there."""
     notes: list[str] = []
     if folder is None:
         return notes
     if finding is not None:
         try:
-            finding.save(folder)
+            finding.save(folder, force=force)
             return notes
         except LabError as e:
             notes.append(f"The run was not saved. {e.what} {e.hint}")

@@ -15,6 +15,7 @@ from msgspec import Meta
 
 from natslab._system.files import is_executable
 from natslab._util.files import MB, decode_text, read_bytes, writing_together
+from natslab._util.generated import may_replace
 from natslab._util.missing_packages import UPGRADE_HINT
 from natslab._util.text import did_you_mean, join_names
 from natslab.errors import CommandError
@@ -95,10 +96,12 @@ class Challenge:
             f"Its stages are: {', '.join(stage.name for stage in self.stages)}.",
         )
 
-    def copy_starter(self, target: Path, language: str | None = None) -> tuple[Starter, list[str]]:
+    def copy_starter(
+        self, target: Path, language: str | None = None, *, force: bool = False
+    ) -> tuple[Starter, list[str]]:
         """Copy the brief and a starter (by default the first) into `target`; return it and the file names.
 
-        Raises CommandError, and copies nothing, if that would overwrite a file that differs.
+        Raises CommandError, and copies nothing, if that would overwrite a file that differs, unless `force`.
         """
         language = language or next(iter(self.starters))
         if language not in self.starters:
@@ -115,10 +118,10 @@ class Challenge:
         try:
             contents = {name: path.read_bytes() for name, path in files.items()}
             for name, content in contents.items():
-                path = target / name
-                if path.is_symlink() or (path.exists() and path.read_bytes() != content):
+                if not may_replace(target / name, force=force, proof=content.__eq__):
                     raise CommandError(
-                        f"{path} already exists, so nothing was copied.", "Choose a new folder."
+                        f"{target / name} already exists, so nothing was copied.",
+                        "Choose a new folder, or replace it with --force.",
                     )
             with writing_together() as batch:
                 for name, content in contents.items():

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import re
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from natslab._util.escaping import escape_controls, escape_line
 from natslab._util.varying import mark_varying
-from natslab.course.challenges.definition import Challenge, Stage
+from natslab.course.challenges.definition import BRIEF, Challenge, Stage
 from natslab.servers.programs.confinement.other_nats import FLAG
 from natslab.servers.programs.hooks import Policy
 from natslab.tools.explorer.replay import Replay
@@ -16,7 +18,9 @@ from natslab.tools.explorer.result import ExplorationFailed, Finding, display_re
 Status: TypeAlias = Literal["passed", "failed", "undecided"]
 
 _EXIT_CODES = {"passed": 0, "failed": 1, "undecided": 2}
-_SIGNS = {"passed": "[x]", "failed": "[/]", "undecided": "[?]"}
+_SIGNS = {"passed": "✓", "failed": "✗", "undecided": "?"}
+#: In the plain text of a cell's output, a stage is marked like any other task.
+_TASK_SIGNS = {"✓": "[x]", "✗": "[/]", "?": "[?]"}
 _OUTPUT_LINES = 8  # of the program's output, after a failure
 
 
@@ -110,9 +114,18 @@ class Grade:
         line = f"{_SIGNS[result.status]} {place} ({stage.name}) {ending}."
         return [line, f"measured: {result.measured}"] if result.measured else [line]
 
+    def describe_reason(self, result: StageResult) -> str:
+        """Return why a stage has not passed. If that begins with a guarantee of the brief, call it broken."""
+        name, _, detail = result.reason.partition(": ")
+        with contextlib.suppress(OSError):
+            brief = (self.challenge.folder / BRIEF).read_text(encoding="utf-8", errors="replace")
+            if detail and f"**{name}**" in brief:
+                return f'The guarantee "{name}" is broken: {detail}'
+        return result.reason
+
     def _describe_failure(self, result: StageResult) -> list[str]:
         """Return the lines on why a stage has not passed."""
-        lines, finding = [result.reason], result.finding
+        lines, finding = [self.describe_reason(result)], result.finding
         if finding is not None and finding.schedule:
             lines.append(finding.describe_fault())
         if finding is not None and (output := finding.output.strip().splitlines()[-_OUTPUT_LINES:]):
@@ -130,4 +143,6 @@ class Grade:
 
     def _ipython_display_(self) -> None:
         """Display the stages, and the picture of `finding`."""
-        display_report(self.text(), self.finding)
+        text = self.text()
+        plain = re.sub(r"(?m)^[✓✗?](?= Stage )", lambda sign: _TASK_SIGNS[sign[0]], text)
+        display_report(text, self.finding, plain)

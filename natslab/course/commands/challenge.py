@@ -12,7 +12,7 @@ from natslab import frontend
 from natslab._system.commands import join_words
 from natslab._util.text import join_names
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, FILE, flag
+from natslab.commands.common.flags import COUNT, FILE, REPLACE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.lab.explore import check_out_folder, expand_folder, save_finding
@@ -93,15 +93,16 @@ def ls(context: Context) -> Rows:
     "--language",
     help="language of the starter (default: your `language` setting, or else the challenge's first)",
 )
-def start(context: Context, name: str, folder: Path, language: str | None) -> Text:
-    """Copy a challenge's brief and a starter into a folder. Existing files are never overwritten."""
+@REPLACE
+def start(context: Context, name: str, folder: Path, language: str | None, force: bool) -> Text:
+    """Copy a challenge's brief and a starter into a folder. Only --force replaces a file of yours."""
     from natslab.course.challenges.definition import BRIEF, find_challenge
 
     challenge = find_challenge(name, _course_folder())
     target = expand_folder(folder)
     preferred = "" if language else languages.read_language(default="")
     language = language or (preferred if preferred in challenge.starters else next(iter(challenge.starters)))
-    starter, files = challenge.copy_starter(target, language)
+    starter, files = challenge.copy_starter(target, language, force=force)
     commands = [
         join_words(["cd", str(target)]),
         starter.install,
@@ -131,6 +132,7 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
 @flag("--only", metavar="SCHEDULE", help="run only this schedule of the stage")
 @flag("--jobs", type=COUNT, default=2, help="number of schedules to run at once (default: 2)")
 @flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
+@REPLACE
 @ALLOW_UNCONFINED
 def check(
     context: Context,
@@ -141,6 +143,7 @@ def check(
     only: str | None,
     jobs: int,
     out: Path | None,
+    force: bool,
     allow_unconfined: bool,
 ) -> Grade:
     """Grade your solution: run the challenge's stages in order, until one does not pass.
@@ -156,7 +159,7 @@ def check(
             "`challenge check` needs the command that starts your program.",
             "For example: %natslab challenge check work-queue -- python worker.py",
         )
-    out = check_out_folder(out)
+    out = check_out_folder(out, force)
     folder, in_notebook = _course_folder(), context.session.namespace is not None
     is_replay = seed is not None or only is not None
     is_learner = (
@@ -182,7 +185,8 @@ def check(
     grade.prefix = "%natslab" if in_notebook else "natslab"
     if is_replay and grade:
         grade.notes.append("A replay does not count in your progress. Check again without --seed and --only.")
-    grade.notes += save_finding(grade.finding, out)
+    grade.notes += save_finding(grade.finding, out, force)
     if os.environ.get("NBGRADER_EXECUTION") and not grade:  # a failing cell earns no points there
-        raise CommandError(grade.results[-1].reason, f"Again: {grade.replay_command(grade.results[-1])}")
+        last = grade.results[-1]
+        raise CommandError(grade.describe_reason(last), f"Again: {grade.replay_command(last)}")
     return grade

@@ -9,7 +9,6 @@ from natslab.clients.client import Client
 from natslab.runtime.lab import Lab
 from natslab.tools.explorer import stored
 from natslab.tools.explorer.plan import Ended, Outcome, Plan, Workload
-from natslab.tools.explorer.schedules import format_schedule
 from natslab.tools.explorer.services import Services
 from natslab.tools.explorer.tracker import Tracker
 
@@ -82,10 +81,7 @@ class CommandDriver:
         ):
             if self._workload.exactly_once:
                 return Ended("broken", repeat)
-            schedule = format_schedule(outcome.schedule)
-            outcome.notes["repeat"] = (
-                f"Under '{schedule}', {repeat}. To make that a failure, add --exactly-once."
-            )
+            outcome.repeat = self._lab.fleet.secrets.mask_names(repeat)
         return None
 
     async def spare(self, server: str, *, is_moving: bool) -> None:

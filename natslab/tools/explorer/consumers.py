@@ -1,7 +1,8 @@
 """Decide whether a program's consumers have work left, and skip the ack waits that would only take time.
 
 A wait is skipped with a late nak, once everything else is quiet, so the messages come in the order that real
-waiting gives. It is an approximation: backoff is ignored, and no other timer advances.
+waiting gives. It is an approximation: backoff is ignored, and no other timer advances. A short TTL
+is therefore waited for first. Other timers are noted, so that the run can be repeated in real time.
 """
 
 from __future__ import annotations
@@ -15,12 +16,14 @@ from natslab.clients.client import Client
 from natslab.sources.ack_subject import parse
 from natslab.tape.event import SKIPPED_WAIT
 from natslab.tools.explorer.jetstream import request_api
+from natslab.tools.explorer.timers import MAX_REAL_WAIT, Timer, list_timers
 from natslab.tools.explorer.tracker import Consumer, Holding, Tracker
 
 #: Seconds of silence after which a living program is assumed to have abandoned a message.
 ABANDONED_AFTER = 2.0
 _REDELIVERY_WAIT = 2.0  # seconds after its nak for which a message is assumed to be still pending
 _NOT_FOUND = (10014, 10059)  # the consumer, or its stream
+_EXPIRY_DELAY = 0.5  # seconds by which a server may remove a message late
 _SHORT_ACK_WAIT = 2.0  # seconds; it is not worth approximating
 
 
@@ -36,6 +39,8 @@ class Consumers:
     Attributes
     ----------
     skipped, guessed: whether a wait was skipped, and whether one was for a living holder.
+    skipped_seconds: the length of those waits, one after another.
+    timers: the streams' timers that were still running when one was skipped.
     ack_wait: the longest ack wait or pin timeout that has mattered, in seconds.
     infos: the latest info of each consumer, even if it no longer exists.
     waiting: the consumers that had work left at the last `describe_work`, with a phrase on it.
@@ -48,7 +53,9 @@ class Consumers:
         self._clients, self._tracker = clients, tracker
         self._skip, self._guess, self._handling = skip, guess, handling
         self.skipped = self.guessed = False
-        self.ack_wait = 0.0
+        self.ack_wait = self.skipped_seconds = 0.0
+        self.timers: set[Timer] = set()
+        self._held_until: float | None = None  # a skip that is due waits for TTLs until then
         self._skipped_while_frozen: set[tuple[str, str, int]] = set()
         self._skipped_holdings: dict[tuple[str, str, int], tuple[Holding, float]] = {}  # and when
         self.infos: dict[Consumer, dict[str, Any]] = {}
@@ -170,12 +177,32 @@ class Consumers:
             if not self._skip:
                 self.ack_wait = max(self.ack_wait, info["config"].get("priority_timeout", 0) / 1e9)
                 return ", and was pinned to a process that had ended"
-            if is_quiet and group["pinned_client_id"] not in self._unpinned:
+            is_due = is_quiet and group["pinned_client_id"] not in self._unpinned
+            if is_due and await self._pass_time(info["config"].get("priority_timeout", 0) / 1e9):
                 self._unpinned.add(group["pinned_client_id"])
                 self._note_skip("pin skipped", consumer=consumer[1])
                 operation = f"CONSUMER.UNPIN.{'.'.join(consumer)}"
                 await request_api(self._owners[consumer], operation, group=group["group"])
         return ""
+
+    async def _pass_time(self, seconds: float, *, may_hold: bool = True) -> bool:
+        """Return whether a wait of this length may be skipped now, and if so record it and the timers.
+
+        With `may_hold`, it may not until the TTLs that would expire during the wait have expired. A freeze
+        cannot wait for that, and has the length that the user chose.
+        """
+        if self._held_until is not None and may_hold and time.monotonic() < self._held_until:
+            return False
+        timers = await list_timers(self._clients)
+        limit = min(self.skipped_seconds + seconds, MAX_REAL_WAIT)
+        short = {timer for timer in timers if timer.subjects is None and 0 < timer.seconds < limit}
+        if short and may_hold and self._held_until is None:
+            self._held_until = time.monotonic() + max(timer.seconds for timer in short) + _EXPIRY_DELAY
+            return False
+        self._held_until = None
+        self.timers |= timers - short
+        self.skipped_seconds += seconds
+        return True
 
     def _note_skip(self, kind: str, **data: object) -> None:
         """Record that a wait is skipped now, also on the tape."""
@@ -190,6 +217,7 @@ class Consumers:
         if silence < 1.5 * self._handling or tracker.awaits_lost_answer:
             return
         may_have_lost_acks = self._count_known_pending(consumer, info) < info["num_ack_pending"]
+        due = []
         for key, holding in sorted(tracker.holdings.items(), key=lambda item: item[0]):
             if key[:2] != consumer or key[2] <= info["ack_floor"]["stream_seq"]:
                 continue
@@ -207,6 +235,13 @@ class Consumers:
                 ):
                     continue
                 self.guessed = True
+            due.append((key, holding))
+        is_frozen = any(tracker.is_frozen(holding.step.label) for _, holding in due)
+        if not (due and await self._pass_time(find_ack_wait(info), may_hold=not is_frozen)):
+            return
+        for key, holding in due:
+            if tracker.holdings.get(key) is not holding:  # it was acknowledged or delivered again meanwhile
+                continue
             self._skipped_holdings[key] = tracker.holdings.pop(key), time.time()
             self._note_skip("wait skipped", stream=key[0], seq=key[2])
             client = self._owners[consumer]

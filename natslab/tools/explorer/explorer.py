@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import os
-import sys
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -46,10 +45,6 @@ TIMEOUT = 20.0  # seconds
 MAX_DEPTH, MAX_JOBS = 3, 8
 #: The faults that are tried without a scenario.
 DEFAULT_FAULTS = ("kill", "drop", "sigterm", "restart")
-_EXPOSED = (
-    "With --reset, the program runs in the current folder, where it can change your files. To give each run "
-    "a new folder, use --setup instead."
-)
 
 
 def explore(
@@ -97,6 +92,7 @@ def explore(
     setup: a shell command that prepares each run's new servers, for example by creating streams.
     reset: a shell command that runs before that, for example to empty a database.
     exactly_once: with `workload`, also fail if the streams have more messages than without faults.
+        Otherwise the verdict only reports that.
     only: run just this schedule, such as "kill before ack 1".
     all: continue after a failure.
     depth: the largest number of faults in one run, 1 to 3. A shutdown may add a lost API response even at 1.
@@ -114,7 +110,7 @@ def explore(
         the program's arguments, `$NATS_URL` becomes the address. Results mask recognised secrets.
     secrets: like `env`, but their values are always masked.
     cwd: the program's working directory, which is not reset. By default each run has a new one, with copies
-        of the files that the command names; with both `workload` and `reset`, it is the current one.
+        of the files that the command names, and runs a copy of the project around its script.
     port: the port of the program's address on 127.0.0.1, for a program whose address is fixed.
     files, ignore_external: start the servers from your own files, as `Lab.up` does.
     user: the user of those files that the program logs in as.
@@ -174,8 +170,6 @@ def explore(
     else:
         source = Workload(prepare_shell("--workload", workload, env), exactly_once)
     argv = [] if command is None else split_command(command)
-    is_exposed = cwd is None and bool(workload and reset)  # the reset must reach the program's files
-    cwd = "." if is_exposed else cwd
     launch = prepare(argv, cwd, env) if argv else None
     masked = launch.secrets if launch else prepare_shell("--env", ":", env).secrets
     chosen = None if only is None else parse_schedule(only, masked)
@@ -214,8 +208,6 @@ def explore(
     result = Exploration(arguments, argv, notes=_describe_plan(plan, size, declared_faults(chosen or ())))
     if topology and variables.get("SERVERS", size) != size:
         result.notes.append(f"SERVERS was not used: the files define {pluralize(size, 'server')}.")
-    if is_exposed:
-        print(_EXPOSED, file=sys.stderr, flush=True)
     progress = frontend.Progress("", on_progress)
     try:
         search(plan, result, progress, chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=all)

@@ -24,3 +24,11 @@ async def request_api(client: Client, operation: str, **fields: object) -> dict[
         return {}
     response: dict[str, Any] = load_json(reply.data)
     return response
+
+
+async def list_streams(client: Client) -> list[dict[str, Any]] | None:
+    """Return the info of each stream in a client's account; None if a server or a stream is silent."""
+    streams: list[dict[str, Any]] = []
+    while page := (reply := await request_api(client, "STREAM.LIST", offset=len(streams))).get("streams"):
+        streams += page
+    return None if not reply or reply.get("missing") else streams

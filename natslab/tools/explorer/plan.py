@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from natslab.tools.explorer.margin import Margin
     from natslab.tools.explorer.scenario import Scenario, Settings
     from natslab.tools.explorer.stored import Stored
+    from natslab.tools.explorer.timers import Timer
 
 #: "surplus": the point was not reached, but it was only a further repetition of one that was.
 Status: TypeAlias = Literal["held", "broken", "undecided", "not reached", "surplus"]
@@ -53,6 +54,7 @@ class Plan:
     preparations: the commands that precede each run, in order and by name.
     confirm: whether a run that fails after a skipped ack wait counts only if it also fails in real time.
     first_retry: how long the invariant may fail without faults; by default `timeout`.
+    waits_for_retry: whether a program that has done less than without faults gets as long as for a stall.
     policy: how the programs and commands are kept from any other NATS.
     """
 
@@ -66,6 +68,7 @@ class Plan:
     preparations: dict[str, Launch] = field(default_factory=dict)
     confirm: bool = False
     first_retry: float | None = None
+    waits_for_retry: bool = True
     policy: Policy = field(default_factory=Policy)
     on_progress: Callable[[str], None] = lambda text: None
 
@@ -125,6 +128,8 @@ class Outcome:
     ----------
     points: its protocol points in order; those from index `struck_at` on came after its last fault.
     skipped, guessed: whether an ack wait was skipped, and whether its holder was still alive.
+    skipped_seconds, outlived: the length of the skipped waits, and a timer that would have expired in them.
+    repeat: a phrase on a result that was stored more often than without faults, if that is no failure.
     stalled: whether it failed because the program stopped working.
     finished: the copies that had exited with the code 0 at the end, as a batch job does.
     exits: the processes that crashed, or that exited after a fault although natslab had not ended them.
@@ -142,6 +147,9 @@ class Outcome:
     struck_at: int = 0
     skipped: bool = False
     guessed: bool = False
+    skipped_seconds: float = 0.0
+    outlived: Timer | None = None
+    repeat: str = ""
     stalled: bool = False
     finished: frozenset[str] = frozenset()
     exits: list[Exit] = field(default_factory=list)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from natslab._util.escaping import escape_controls, escape_line
-from natslab._util.text import join_names, pluralize
+from natslab._util.text import join_names, pluralize, quoted
 from natslab._util.varying import mark_varying
 from natslab.errors import Cancelled, LabError
 from natslab.playback.recording import Recording
@@ -20,6 +20,7 @@ from natslab.tools.explorer.replay import Replay
 from natslab.views import sequence
 
 EXIT_CODES = {"held": 0, "broken": 1, "undecided": 2}
+LOG = "output.log"  # in a saved run's folder
 _MAX_LISTED = 5  # undecided schedules
 
 
@@ -72,13 +73,14 @@ class Finding:
         timing = " This depends on timing." if self.timed or self.repeated < self.repeats else ""
         return f"{self.fault or 'It failed before the fault struck.'}{timing}{repeated}"
 
-    def save(self, folder: str | Path) -> Path:
+    def save(self, folder: str | Path, *, force: bool = False) -> Path:
         """Write its recording, an HTML page and the program's output into `folder`, and return that.
 
-        They replace an earlier run's files. Raises LabError, and changes nothing, if they cannot be written.
+        They replace an earlier run's files. Raises LabError, and changes nothing, if they cannot be written
+        or, without `force`, would replace other files.
         """
         target = Path(folder).expanduser()
-        save_result(target, "run", self.recording, [self.view or "sequence"], {"output.log": self.output})
+        save_result(target, "run", self.recording, [self.view or "sequence"], {LOG: self.output}, force=force)
         self.folder = target
         return target
 
@@ -109,6 +111,8 @@ class Exploration:
     tried: the number of points at which each kind of fault has struck.
     margins: for each consumer, its `prefetch`, and its `handling` time and `ack_wait` in seconds.
     compared: the program's output streams that were compared with the fault-free run; None with a scenario.
+    repeats: by schedule, what was stored more often than without faults, unless `exactly_once` is set.
+    varying: the subjects whose number of messages varies without faults, which makes the result undecided.
     exits: each `program` that crashed or exited by itself, with its exit `status`, the last `error` or line
         of its output, and the `schedule`. Exiting can be intended, so it does not change the verdict.
 
@@ -132,15 +136,16 @@ class Exploration:
     margins: list[Margin] = field(default_factory=list)
     compared: list[str] | None = None
     exits: list[Exit] = field(default_factory=list)
+    repeats: dict[str, str] = field(default_factory=dict)
+    varying: list[str] = field(default_factory=list)
 
     @property
     def verdict(self) -> Literal["held", "broken", "undecided"]:
         """The verdict; "held" only if there were schedules, and each of them struck its point and held."""
         if self.failures:
             return "broken"
-        return (
-            "held" if self.held and not (self.undecided or self.untried or self.not_reached) else "undecided"
-        )
+        is_incomplete = self.undecided or self.untried or self.not_reached or self.varying
+        return "held" if self.held and not is_incomplete else "undecided"
 
     @property
     def exit_code(self) -> int:
@@ -181,8 +186,11 @@ class Exploration:
             lines.append(f"Fix the {source} or the program first. It must pass when nothing goes wrong.")
             if re.search(r" (after|within) [\d.]+ s$", self.undecided[0].reason):
                 lines[-1] += " If it is only slow, raise --timeout."
+            elif source == "workload" and "--cwd" not in self.arguments:
+                lines[-1] += " If the workload reads the program's files, add --cwd . to run both here."
         else:
             lines += [self._summarise()] if not self.failures or (self.total > 1 and not self.untried) else []
+            lines += [] if self.failures else self._advise_on_comparison()
             for run in self.undecided[:_MAX_LISTED]:
                 lines.append(f"Schedule {run.number} ({run.schedule}) is undecided: {run.reason}.")
             if self.undecided and not self.failures:
@@ -202,6 +210,17 @@ class Exploration:
             failure.describe_fault(),
             f"Again: {self.replay_command(failure)}",
         ]
+
+    def _advise_on_comparison(self) -> list[str]:
+        """Return the lines on what to do about repeated results, and about subjects that vary."""
+        lines = ["To make repeated work a failure, add --exactly-once."] if self.repeats else []
+        if self.varying:
+            flags = " ".join(f"--ignore {quoted(subject)}" for subject in self.varying[:_MAX_LISTED])
+            lines.append(
+                "If a run leaves something behind, remove that with --reset. If those messages do not "
+                f"matter, add: {flags}"
+            )
+        return lines
 
     def _describe_coverage(self) -> list[str]:
         """Return the lines on which faults struck, which did not, and what a workload command cannot show."""
@@ -229,7 +248,7 @@ class Exploration:
         """Return a sentence with the number of schedules that had each outcome."""
         if not self.total:
             return "Undecided: the program sent and received nothing at which these faults can strike."
-        if self.held == self.total:
+        if self.held == self.total and not (self.repeats or self.varying):
             return "The schedule held." if self.total == 1 else f"All {self.total} schedules held."
         counts = (
             (len(self.failures), "failed"),
@@ -239,27 +258,39 @@ class Exploration:
         )
         rest = "".join(f"; {count} {what}" for count, what in counts if count)
         start = "Undecided: " if self.verdict == "undecided" else ""
-        return f"{start}{self.held} of {pluralize(self.total, 'schedule')} held{rest}."
+        outcome = "lost nothing" if self.repeats else "held"
+        sentences = [f"{start}{self.held} of {pluralize(self.total, 'schedule')} {outcome}{rest}"]
+        if self.repeats:
+            schedule, repeat = next(iter(self.repeats.items()))
+            sentences[0] += f", but {len(self.repeats)} repeated work"
+            sentences.append(f"Under '{schedule}', {repeat}")
+        if self.varying:
+            names = join_names(self.varying[:_MAX_LISTED])
+            sentences.append(
+                f"The messages on {names} were not compared, as their number varies without faults"
+            )
+        return f"{'. '.join(sentences)}."
 
     def report(self) -> str:
         """Return `text`, followed by the diagram of `finding` as text."""
         diagram = self.finding.diagram() if self.finding else ""
         return f"{self.text()}\n\n{escape_controls(diagram)}".rstrip()
 
-    def save(self, folder: str | Path) -> Path:
+    def save(self, folder: str | Path, *, force: bool = False) -> Path:
         """Write the recording, an HTML page and the program's output of `finding` into `folder`; return it.
 
         Raises LabError if there is no such run, or if the files cannot be written.
         """
         if (finding := self.finding) is None:
             raise LabError("There is no run to save, because every schedule held.", "Choose one with --only.")
-        return finding.save(folder)
+        return finding.save(folder, force=force)
 
     def json(self) -> dict[str, Any]:
         """Return the verdict, the counts, the exits and the findings as plain data."""
         fields = ("number", "schedule", "reason", "repeats", "repeated", "timed", "skipped")
         counts = {
-            name: getattr(self, name) for name in ("verdict", "total", "held", "not_reached", "untried")
+            name: getattr(self, name)
+            for name in ("verdict", "total", "held", "not_reached", "untried", "repeats", "varying")
         }
         counts |= {"tried": self.tried, "margins": [margin._asdict() for margin in self.margins]}
         counts["exits"] = [ending._asdict() for ending in self.exits]
@@ -306,12 +337,12 @@ def describe_exits(exits: list[Exit]) -> list[str]:
     return notes
 
 
-def display_report(text: str, finding: Finding | None) -> None:
-    """Display text in a notebook, followed by the picture of `finding`, if it has one."""
+def display_report(text: str, finding: Finding | None, plain: str = "") -> None:
+    """Display text in a notebook, or without HTML `plain`, followed by any picture of `finding`."""
     from IPython.display import display
 
     bundle = {
-        "text/plain": text,
+        "text/plain": plain or text,
         "text/html": f'<pre style="white-space:pre-wrap;word-break:normal">{html.escape(text)}</pre>',
     }
     display(bundle, raw=True)  # type: ignore[no-untyped-call]

@@ -35,6 +35,7 @@ from natslab.tools.explorer.stalls import (
     find_patience,
     find_suspicions,
 )
+from natslab.tools.explorer.timers import find_outlived, list_resent_subjects
 from natslab.tools.explorer.tracker import LOST_ANSWER_WAIT, Tracker
 
 QUIET = 0.15  # seconds without a counted frame
@@ -113,9 +114,9 @@ class _Run:
         self._driver = self._make_driver(clients)
         self._workload: asyncio.Task[None] | None = None
         self._faults: list[asyncio.Task[None]] = []
-        self._started = self._stall_checked = time.monotonic()
+        self._created = self._started = self._stall_checked = time.monotonic()
         self._workload_ended = 0.0
-        self._is_announced = False
+        self._is_announced = self._has_waited_for_retry = False
         self._is_start_overdue = False  # the programs had all the time that a stall gets, and are not ready
         self._started_up = -1  # the number of starts and faults after which the programs last got that far
         # The scenario may use a secret before its program starts.
@@ -149,12 +150,24 @@ class _Run:
         for copy in services.copies:
             services.record_exit(copy)
         outcome.skipped, outcome.guessed = self._consumers.skipped, self._consumers.guessed
+        await self._check_timers()
         self._add_notes()
-        if outcome.status in ("broken", "undecided") or not outcome.schedule or self._plan.keep:
+        is_kept = outcome.outlived or not outcome.schedule or self._plan.keep
+        if outcome.status in ("broken", "undecided") or is_kept:
             await lab.catch_up(0.3)
             outcome.output = format_output([*services.copies, *services.commands])
             outcome.tape = lab.tape.part(0, lab.tape.head)
         return outcome
+
+    async def _check_timers(self) -> None:
+        """Note in the outcome if one of the streams' timers would have expired during the skipped waits."""
+        outcome, lab, timers = self._outcome, self._lab, self._consumers.timers
+        outcome.skipped_seconds = self._consumers.skipped_seconds
+        seconds = outcome.skipped_seconds + time.monotonic() - self._created
+        if any(timer.seconds < seconds for timer in timers):
+            await lab.catch_up(0.3)
+            events = lab.tape.between(lab.tape.first, lab.tape.head)
+            outcome.outlived = find_outlived(timers, seconds, list_resent_subjects(events))
 
     def _require_own_connections(self) -> None:
         """Raise ClientError if one of natslab's clients is closed, and so will not reconnect."""
@@ -340,6 +353,7 @@ class _Run:
             + len(self._outcome.schedule) * per_fault
             + slow
             + LOST_ANSWER_WAIT * self._must_start_again()
+            + self._patience * self._has_waited_for_retry
             + FIRST_RETRY
         )
 
@@ -466,7 +480,7 @@ class _Run:
                     )
                 late = now - (quiet_since if self._baseline or plan.first_retry else first) - retry
                 is_overdue = late > MAX_BUSY or (late > 0 and not self._services.is_computing())
-                if is_overdue and not tracker.may_retry:
+                if is_overdue and not (tracker.may_retry or self._may_retry_late()):
                     has_resumed = await self._has_work_resumed(worked)
                     if not has_resumed:
                         raise failure
@@ -480,6 +494,16 @@ class _Run:
                 quiet_since = time.monotonic()
             elif failure is None:
                 return
+
+    def _may_retry_late(self) -> bool:
+        """Return whether a program that has not caught up since a fault still has time for a slow retry."""
+        tracker, baseline = self._tracker, self._baseline
+        if baseline is None or not self._plan.waits_for_retry or not tracker.owes_retry(baseline.points):
+            return False
+        if not self._has_waited_for_retry:
+            self._has_waited_for_retry = True
+            self._plan.on_progress(f"the result is wrong so far; waiting {self._patience:.0f} s for a retry")
+        return time.time() - tracker.fault_ended < self._patience
 
     async def _require_listening(self) -> None:
         """Without an invariant, end the run as stalled if a start that never finished has cost messages."""

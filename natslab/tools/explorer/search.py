@@ -33,6 +33,7 @@ from natslab.tools.explorer.schedules import (
     take_turns,
 )
 from natslab.tools.explorer.shapes import Shapes, is_surplus_retry
+from natslab.tools.explorer.timers import MAX_REAL_WAIT
 from natslab.tools.explorer.tracker import MAX_POINTS
 
 REPEATS = 3
@@ -130,7 +131,8 @@ class _Search:
                         f"'{format_schedule(outcome.schedule, self._secrets)}' was left out."
                     )
                     continue
-                if self._plan.confirm and outcome.skipped and outcome.status in ("broken", "undecided"):
+                has_failed = outcome.status in ("broken", "undecided") and not outcome.outlived
+                if self._plan.confirm and outcome.skipped and has_failed:
                     self._on_progress(f"schedule {self._done + 1} failed; confirming it in real time")
                     real_time = dataclasses.replace(self._plan, real_time=True)
                     outcome = self._keep_exits(await run_schedule(real_time, outcome.schedule, baseline))
@@ -186,16 +188,15 @@ class _Search:
             second.reason = f"it passed once, but the second time {second.reason}. {hint}"
             return second
         recurring, varying = stored.find_recurring(first.stored, second.stored)
-        names = join_names(dict.fromkeys(f"{key.subject} in {key.stream}" for key in varying[:5]))
         if vanished := [key for key in varying if all(other[:2] != key[:2] for other in second.stored)]:
             second.status = "undecided"
             second.reason = (
                 f"it stored messages in {vanished[0].stream} once, but not the second time. {hint}"
             )
-        elif varying:
-            self._notes["varying"] = self._secrets.mask_names(
-                f"The number of messages on {names} varies without faults, so it was not compared. {hint}."
-            )
+        subjects = (
+            each for key in varying for each in stored.list_subjects(key, first.stored, second.stored)
+        )
+        self._result.varying = [*dict.fromkeys(map(self._secrets.mask_names, subjects))]
         self._result.compared = stored.list_written_streams(recurring, second.points)
         pace = Pace(*map(max, dataclasses.astuple(first.pace), dataclasses.astuple(second.pace)))
         pace.starting, pace.working = second.pace.starting, second.pace.working  # the first waited longer
@@ -256,12 +257,25 @@ class _Search:
                 return dataclasses.replace(outcome, status="surplus")
         return outcome
 
-    async def _try(self, schedule: Schedule) -> Outcome:
-        """Run a schedule. If it did not hold after a guess that a message was abandoned, run it without."""
-        outcome = self._keep_exits(await run_schedule(self._plan, schedule, self._baseline))
+    async def _try(self, schedule: Schedule, *, is_repeat: bool = False) -> Outcome:
+        """Run a schedule, and run it again without a shortcut that may have changed its result."""
+        plan = dataclasses.replace(self._plan, waits_for_retry=not is_repeat)
+        outcome = self._keep_exits(await run_schedule(plan, schedule, self._baseline))
         if outcome.guessed and outcome.status != "held":  # the program may only have been slow
-            outcome = self._keep_exits(await run_schedule(self._plan, schedule, self._baseline, guess=False))
-        return outcome
+            outcome = self._keep_exits(await run_schedule(plan, schedule, self._baseline, guess=False))
+        if (timer := outcome.outlived) is None or outcome.status == "not reached":
+            return outcome
+        cause = self._secrets.mask_names(
+            f"the {timer.setting} of {timer.stream}{f' ({timer.seconds:g} s)' * bool(timer.seconds)} can "
+            f"expire during the {outcome.skipped_seconds:g} s that a redelivery takes"
+        )
+        if outcome.skipped_seconds > MAX_REAL_WAIT and not plan.confirm:
+            reason = f"{cause}. natslab skipped that wait; to wait for it, add --real-time"
+            return dataclasses.replace(outcome, status="undecided", reason=reason)
+        self._on_progress(f"running it again in real time, because {cause}")
+        self._notes.setdefault("real time", f"natslab waited in real time, because {cause}.")
+        plan = dataclasses.replace(plan, real_time=True)
+        return self._keep_exits(await run_schedule(plan, schedule, self._baseline))
 
     def _keep_exits(self, outcome: Outcome) -> Outcome:
         """Add a run's exits to the result, once for each schedule, program and status; return the run."""
@@ -285,6 +299,8 @@ class _Search:
             )
         if outcome.status == "held":
             result.held += 1
+            if outcome.repeat:
+                result.repeats[format_schedule(outcome.schedule, self._secrets)] = outcome.repeat
             result.replayed = self._make_finding(number, outcome) if outcome.tape else None
         elif outcome.status == "not reached":
             result.not_reached.append(format_schedule(outcome.schedule, self._secrets))
@@ -298,7 +314,7 @@ class _Search:
                 self._on_progress(
                     f"schedule {number} failed; repeating it ({finding.repeats + 1} of {REPEATS})"
                 )
-                finding.repeated += (await self._try(outcome.schedule)).status == "broken"
+                finding.repeated += (await self._try(outcome.schedule, is_repeat=True)).status == "broken"
                 finding.repeats += 1
 
     def _make_finding(self, number: int, outcome: Outcome) -> Finding:

@@ -18,7 +18,7 @@ from natslab._util.text import pluralize
 from natslab._util.user_secrets import Secrets
 from natslab.clients.client import Client
 from natslab.servers.programs.messages import Step
-from natslab.tools.explorer.jetstream import request_api
+from natslab.tools.explorer.jetstream import list_streams, request_api
 from natslab.tools.explorer.shapes import merge_subjects
 
 MAX_READ = 2000  # messages of a stream; the payloads of a longer one are not compared
@@ -56,19 +56,28 @@ async def read(clients: Sequence[Client], ignored: Sequence[str]) -> Stored | No
     """Return the messages in the clients' accounts, except `ignored` subjects; None if a stream is silent."""
     stored: Stored = {}
     for account, client in enumerate(clients):
-        streams: list[dict[str, Any]] = []
-        while page := (reply := await request_api(client, "STREAM.LIST", offset=len(streams))).get("streams"):
-            streams += page
-        if not reply or reply.get("missing"):
+        if (streams := await list_streams(client)) is None:
             return None
         for info in streams:
             if (groups := await _read_stream(client, info)) is None:
                 return None
             for subject, group in groups.items():
-                if not any(matches(pattern, subject) for pattern in ignored):
+                subjects = _list_subjects(subject, info["config"])
+                if not all(any(matches(pattern, each) for pattern in ignored) for each in subjects):
                     group.distinct, group.config = len(group.contents), info["config"]
                     stored[Key(account, info["config"]["name"], subject)] = group
     return stored
+
+
+def _list_subjects(subject: str, config: Mapping[str, Any]) -> list[str]:
+    """Return the subjects for which a key stands; a stream that is counted as a whole has all of its own."""
+    return [subject] if subject != ">" else list(config.get("subjects") or [f"$JS.{config['name']}"])
+
+
+def list_subjects(key: Key, *runs: Stored) -> list[str]:
+    """Return the subjects that leave a key of these runs out if they are ignored."""
+    groups = (group for run in runs for other, group in run.items() if other[:2] == key[:2])
+    return _list_subjects(key.subject, next(groups).config)
 
 
 async def _read_stream(client: Client, info: dict[str, Any]) -> dict[str, Group] | None:

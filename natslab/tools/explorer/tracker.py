@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import TypeAlias
@@ -114,6 +116,17 @@ class Tracker:
     def may_retry(self) -> bool:
         """Whether a copy may still be waiting for a request's timeout because of a fault, and then retry."""
         return time.time() - self._request_failed < LOST_ANSWER_WAIT
+
+    def owes_retry(self, fault_free: Sequence[Step]) -> bool:
+        """Return whether a fault may have failed a request, and less has been sent or answered than without.
+
+        The program may then be waiting for a long timeout or backoff.
+        """
+        undone = (s.step for s in self.struck if s.fault.action in ("drop", "lose", "late"))
+        done = Counter(point.kind for point in self.points) - Counter(step.kind for step in undone)
+        missing = Counter(point.kind for point in fault_free) - done
+        has_failed = self._request_failed or any(struck.fault.action == "lose" for struck in self.struck)
+        return bool(has_failed) and any(missing[kind] for kind in ("publish", "reply", "answer", "read"))
 
     def start_process(self, label: str) -> None:
         """Record that a copy's process starts, in place of any earlier one."""

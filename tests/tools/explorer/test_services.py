@@ -70,9 +70,8 @@ def test_lost_message_is_named_without_a_scenario_and_the_printed_command_replay
 @pytest.mark.parametrize("exactly_once", [False, True])
 def test_repeated_message_fails_only_on_request(bill, exactly_once):
     result = bill(INVOICE, ACK, only="kill before ack 1", exactly_once=exactly_once)
-    assert result.exit_code == exactly_once and mentions(result.text(), "INVOICES", "order-1"), (
-        result.report()
-    )
+    verdict = result.text().partition("\n")[0]
+    assert result.exit_code == exactly_once and mentions(verdict, "INVOICES", "order-1"), result.report()
     assert result.compared == ["INVOICES"] and (exactly_once or mentions(result.text(), "database"))
 
 
@@ -102,25 +101,27 @@ def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):
 
 
 @pytest.mark.slow
-def test_exit_status_of_the_workload_judges_a_file_that_reset_empties(bill, tmp_path, capsys):
+def test_exit_status_of_the_workload_judges_a_file_that_reset_empties(bill, tmp_path):
     checks = f"""{ORDERS}
 while "order-2" not in open("done").read():
     await asyncio.sleep(0.05)
 assert "order-1" in open("done").read(), "order-1 is not done"
 """
-    result = bill(ACK, RECORD, orders=checks, reset="echo >> resets; : > done", only="kill after ack 1")
+    result = bill(
+        ACK, RECORD, orders=checks, reset="echo >> resets; : > done", cwd=".", only="kill after ack 1"
+    )
     assert mentions(result.failures[0].reason, "order-1 is not done"), result.report()
     assert len((tmp_path / "resets").read_text()) == 3
-    assert "--setup" in capsys.readouterr().err  # the warning about the user's files
 
 
 @pytest.mark.slow
-def test_setup_prepares_each_run_and_leaves_the_users_files_alone(bill, tmp_path, capsys):
+def test_setup_prepares_each_run_and_leaves_the_users_files_alone(bill, tmp_path):
     setup = "echo >> setups; natslab nats stream add AUDIT --subjects audit --defaults"
-    result = bill('await js.publish("audit", msg.data)', RECORD, ACK, setup=setup, only="kill before ack 1")
+    steps = 'await js.publish("audit", msg.data)', RECORD, ACK
+    result = bill(*steps, setup=setup, reset="echo", only="kill before ack 1")
     result.check()
     assert "AUDIT" in result.compared and len((tmp_path / "setups").read_text()) > 1
-    assert not (tmp_path / "done").exists() and "--setup" not in capsys.readouterr().err
+    assert not (tmp_path / "done").exists()
     assert setup in shlex.split(result.replay_command(result.finding))
 
 
@@ -129,6 +130,14 @@ def test_state_that_outlives_a_run_is_not_blamed_on_a_fault(bill, tmp_path):
     seen = str(tmp_path / "seen")
     result = bill(f"os.path.exists({seen!r}) or {INVOICE}", f"open({seen!r}, 'w')", ACK)
     assert (result.exit_code, result.total) == (2, 0) and mentions(result.text(), "INVOICES", "--reset")
+
+
+@pytest.mark.slow
+def test_subject_whose_count_varies_leaves_the_verdict_open(bill, tmp_path):
+    seen = str(tmp_path / "seen")
+    once_more = f"os.path.exists({seen!r}) or {INVOICE}"
+    result = bill(once_more, f"open({seen!r}, 'w')", INVOICE, ACK, only="kill after ack 1")
+    assert (result.verdict, result.held, result.varying) == ("undecided", 1, ["invoices"])
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ import natslab
 from natslab import CommandError
 from natslab.course.challenges.attempt import Attempt
 from natslab.servers.programs.launch import Launch
-from natslab.tools.explorer import workspace
+from natslab.tools.explorer import project_copy, workspace
 from tests.kit.sample_programs import source
 from tests.kit.systems import IS_WINDOWS, needs_links
 
@@ -66,10 +66,12 @@ def launch(command):
         ("/opt/worker ledger", "", "ledger"),
     ],
 )
-def test_only_code_stays_in_the_project(project, folder, command, code, noted):
+def test_code_is_told_from_data(project, folder, command, code, noted):
     isolated = workspace.isolate(launch(command), folder)
-    assert [word for word in isolated.argv if str(project) in word] == [
-        str(project / n) for n in code.split()
+    paths = [Path(word) for word in isolated.argv if str(folder.parent.parent) in word]
+    assert [path.name for path in paths] == [(project / name).name for name in code.split()]
+    assert [path.name for path in paths if project in (path, *path.parents)] == [
+        Path(name).name for name in code.split() if name.endswith((".go", "python"))
     ]
     notes = workspace.describe_files(launch(command))
     assert all(name in note for name, note in zip(noted.split(), notes, strict=True))
@@ -83,10 +85,13 @@ def test_only_code_stays_in_the_project(project, folder, command, code, noted):
         pytest.param("link", "", marks=needs_links),
         pytest.param("data/", "link", marks=needs_links),
         ("./data", "seen.json"),
+        ("--db=PROJECT/orders.db", ""),
+        ("PROJECT/data", "seen.json"),
         (".", "ledger"),
     ],
 )
 def test_data_is_found_but_is_a_copy(project, folder, argument, inner):
+    argument = argument.replace("PROJECT", str(project))
     isolated = workspace.isolate(launch(f"python worker.py {argument}"), folder)
     copy = folder / isolated.argv[2].removeprefix("--db=") / inner
     assert copy.read_text() == "mine"
@@ -104,10 +109,10 @@ def test_copy_of_a_project_shares_only_its_packages(project, folder):
 
 def test_state_starts_empty_and_setup_takes_precedence(project, folder):
     (folder / "worker").mkdir()
-    original = launch(f"python worker.py orders.db data worker/ {project}/ledger")
+    original = launch("python worker.py orders.db data worker/")
     assert workspace.isolate(original, folder).argv[2:] == original.argv[2:]
     assert list(folder.rglob("*")) == [folder / "worker"]
-    assert len(workspace.describe_files(original)) == 4
+    assert len(workspace.describe_files(original)) == 3
 
 
 def test_open_database_is_copied_with_its_journal(project, folder):
@@ -125,8 +130,28 @@ def test_too_much_data_is_refused_before_it_is_copied(project, folder):
     assert not os.listdir(folder)
 
 
+@pytest.mark.parametrize("command", ["python worker.py", "python worker/__main__.py", "uvicorn state:app"])
+def test_files_around_the_code_are_copies(project, folder, command):
+    isolated = workspace.isolate(launch(command), folder)
+    root = Path(isolated.env["PYTHONPATH"])
+    assert ":" in command or Path(isolated.argv[1]) == root / command.split()[1]
+    for name in "ledger", "data/seen.json":
+        assert (root / name).read_text() == "mine"
+        (root / name).write_text("changed")
+        assert Path(name).read_text() == "mine"
+    assert (root / "node_modules" / "nats").resolve() == project / "node_modules" / "nats"
+
+
+def test_a_folder_that_is_too_large_to_copy_is_named(project, folder):
+    os.truncate("data/seen.json", project_copy.MAX_SIZE + 1)
+    root = Path(workspace.isolate(launch("python worker.py"), folder).argv[1]).parent
+    assert [(root / name).resolve() == project / name for name in ("data", "worker")] == [True, False]
+    assert str(project / "data") in workspace.describe_files(launch("python worker.py"))[0]
+
+
 APPENDS = source(
     'open(sys.argv[1], "a").write("+")\n'
+    'open(os.path.join(os.path.dirname(__file__), "ledger"), "a").write("!")\n'
     'async for _ in (await nc.subscribe("go")).messages:\n await nc.publish("done")'
 )
 
