@@ -19,6 +19,7 @@ from natslab.servers.programs.confinement.children import VARIABLE
 from natslab.servers.programs.hooks import RUNNER, Hooks, Policy, find_config_home
 from natslab.servers.programs.launch import prepare, search_path
 from natslab.tools.snippets.bypasses import COMPILED_LANGUAGES, add_bypasses, check_sockets, check_unconfined
+from natslab.tools.snippets.file_calls import PAGE_REMEDY
 from natslab.tools.snippets.masking import find_secrets
 from natslab.tools.snippets.plan import Plan
 from natslab.tools.snippets.source import Source
@@ -29,6 +30,8 @@ POLICY = Policy(is_snippet=True)
 #: A compiled program has no hook for its children, so it finds stand-ins for these on PATH.
 _INTERPRETERS = ("python", "python3", "node", "bash", "sh", "env")
 _WINDOWS_WARNING = "on Windows, a program that the snippet starts may reach another NATS."
+#: A file in the working directory must not hide a module that the runner imports.
+_LEAVE_FOLDER = "import sys; sys.path[:1] = filter(None, sys.path[:1])"
 _QUOTED = re.compile(r"""\\\n|'[^']*'|"(?:[^"\\$`]|\\.)*"|(?<!\S)#.*""")
 _PLAIN_LINE = re.compile(r"\s*(?:(?:nats|nats-server|sleep|echo|wait)(?: [^|&;<>()$`\"]*)?&?)?\s*")
 
@@ -111,12 +114,13 @@ def _plan_python(
         is_own = search_path().startswith(os.path.dirname(sys.executable) + os.pathsep)
         python = sys.executable if is_own else "python"
     file = _write(folder / "snippet-code.py", source.numbered)  # no module can have that name
-    runner = resources.files(__package__).joinpath("python_runner.py").read_text(encoding="utf-8")
-    _write(folder / "_natslab_runner.py", runner)
+    for name in "python_runner.py", "file_guard.py":
+        _write(folder / f"_natslab_{name}", resources.files(__package__).joinpath(name).read_text("utf-8"))
+    options = bool(source.path) and source.is_verbatim, PAGE_REMEDY * source.is_page
     command = [
         python,
         "-c",
-        f"from _natslab_runner import run_main; run_main({bool(source.path) and source.is_verbatim})",
+        f"{_LEAVE_FOLDER}; from _natslab_python_runner import run_main; run_main{options}",
         file,
         source.path or file,
         source.home,

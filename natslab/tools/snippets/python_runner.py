@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import builtins
 import contextlib
+import functools
 import os
 import sys
 import traceback
@@ -15,9 +16,12 @@ import types
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING or __package__:
-    from natslab.servers.programs.confinement import redirect
+    from natslab.servers.programs.confinement import children, redirect
+    from natslab.tools.snippets.file_guard import protect_files
 else:
     import sitecustomize as redirect  # Python only warns if its own import of this fails
+    from _natslab import children
+    from _natslab_file_guard import protect_files
 
 #: What the fragments in NATS's documentation take for granted.
 _PRELUDE = {
@@ -125,16 +129,22 @@ def _run(copy: str, path: str, names: dict[str, Any]) -> None:
 
 def _add_folder(folder: str, is_script: bool) -> None:
     """Let the code import from its folder: before all others as a script would, or else as a cell would."""
-    if sys.path[0] == "":
-        del sys.path[0]
     # In a kernel, a file in the working folder hides none of Python's modules, or nats.
     packages = [index for index, entry in enumerate(sys.path) if entry.endswith("-packages")]
     is_last = not packages or os.path.isfile(os.path.join(folder, "nats.py"))
     sys.path.insert(0 if is_script else len(sys.path) if is_last else packages[0], folder)
 
 
-def run_main(is_script: bool = True) -> None:
-    """Run code as `__main__`. The arguments are its copy in UTF-8, its path, its folder, and its own."""
+def run_main(is_script: bool = True, page_remedy: str = "") -> None:
+    """Run code as `__main__`. The arguments are its copy in UTF-8, its path, its folder, and its own.
+
+    With a `page_remedy`, the code comes from a page, and that advice follows a refusal to change a file.
+    """
+    if page_remedy:
+        announce = functools.partial(children.announce, children.REFUSED)
+        protect_files(
+            children.LAB["folder"], lambda action: announce(f"a page's code may not {action}.\n{page_remedy}")
+        )
     _, copy, path, folder, *arguments = sys.argv
     sys.argv[:] = [path, *arguments]
     _add_folder(folder, is_script)

@@ -57,6 +57,7 @@ class Source:
     notes: remarks on what was left out.
     is_verbatim: whether `text` is the file or the cell as it is.
     variables: the name and value of each environment variable that its page sets.
+    is_page: whether it comes from a page, and so may change none of the user's files.
     """
 
     text: str
@@ -65,6 +66,7 @@ class Source:
     notes: tuple[str, ...] = ()
     is_verbatim: bool = True
     variables: tuple[tuple[str, str], ...] = ()
+    is_page: bool = False
 
     @classmethod
     def from_cell(cls, body: str, language: Language | None = None) -> Source:
@@ -106,7 +108,15 @@ class Source:
         notes += (_describe_unused(code, first),) if code.unused else ()
         notes += tuple(_describe_variables(code, first))
         variables = tuple((each.name, each.value) for each in code.variables if not each.obstacle)
-        return cls(text, code.language, path.absolute() if path else None, notes, text == pasted, variables)
+        return cls(
+            text,
+            code.language,
+            path.absolute() if path else None,
+            notes,
+            text == pasted,
+            variables,
+            code.is_page,
+        )
 
     @property
     def home(self) -> Path:

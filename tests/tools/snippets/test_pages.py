@@ -16,6 +16,7 @@ from natslab.tools.snippets.pasting.effects import NATS_VALUED_FLAGS, check_scri
 from natslab.tools.snippets.pasting.extraction import extract_code
 from natslab.tools.snippets.source import Source
 from tests.kit.systems import posix_only
+from tests.plugins.missing_programs import require
 
 PROGRAMS = "cat docker make rm sudo timeout".split()
 HARMLESS = [
@@ -168,9 +169,9 @@ def test_a_file_in_the_folder_hides_no_module_except_from_a_script(lab):
     code = "import email.parser, queue, helper, nats.aio"
     Path("page.md").write_text(f"```python\n{code}\n```")
     Path("script.py").write_text("import queue")
+    assert lab.run("natslab snippet --wait 60s page.md").exit_code == 0  # it may only create the file
     assert lab.run("natslab snippet --wait 60s", code).exit_code == 0
-    for file in ("page.md", "script.py"):
-        assert lab.run(f"natslab snippet --wait 60s {file}").exit_code == 0
+    assert lab.run("natslab snippet --wait 60s script.py").exit_code == 0
     assert Path("ran").read_text().split() == ["helper", "helper", "queue"]
 
 
@@ -234,6 +235,14 @@ def test_a_recipe_loses_the_marks_that_are_for_make():
         ("java", 'kv.delete("a");', "Files.deleteIfExists(path);"),
         ("rust", 'fs::read("a")?;', 'std::fs::write("mine", "")?;'),
         ("csharp", 'File.ReadAllText("a");', 'Directory.Delete("mine", true);'),
+        ("go", 'import n "github.com/nats-io/nats.go"', 'import system "os"'),
+        ("go", 'import "os"; var url = "example.com/a"', 'import "github.com/spf13/afero"'),
+        ("java", "import static io.nats.client.Nats.connect;", "import static java.nio.file.Files.*;"),
+        ("java", "import com.google.gson.Gson;", "org.zeroturnaround.zip.ZipUtil.explode(file);"),
+        ("rust", "use std::{env, fs}; env::args();", "use std::fs as disk;"),
+        ("rust", "use async_nats::header; header::A; a.b::<u8>();", 'fs_extra::dir::remove("mine")?;'),
+        ("csharp", "using NATS.Net; using var a = b;", "using static System.IO.File;"),
+        ("csharp", "using System.Text;", "using Cake.Common.IO;"),
     ],
 )
 def test_a_programs_block_may_not_change_files(language, harmless, harmful):
@@ -241,6 +250,37 @@ def test_a_programs_block_may_not_change_files(language, harmless, harmful):
     assert Source.from_cell(harmful, language).text == harmful
     with pytest.raises(CommandError, match="line 4 "):
         Source.from_cell(f"```{language}\n{harmless}\n{harmful}\n```", language)
+
+
+LIBRARIES = {
+    "python": (
+        "tidy.py",
+        "import os, shutil\ndef make(p): open(p, 'w')\nwipe = shutil.rmtree\nrun = os.system",
+    ),
+    "javascript": (
+        "node_modules/tidy/index.js",
+        "const fs = require('fs'); exports.make = p => fs.writeFileSync(p, '');"
+        "exports.wipe = p => fs.rmSync(p, { recursive: true });"
+        "exports.run = require('child_process').execSync",
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("language", LIBRARIES)
+def test_a_library_of_a_page_changes_only_new_files(language, nats_lab, tmp_path, monkeypatch):
+    if language == "javascript":
+        require("node")
+    monkeypatch.chdir(tmp_path)
+    for name, text in LIBRARIES[language], ("data/file", "mine"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    start = "import tidy" if language == "python" else "const tidy = require('tidy');"
+    for call in "make('data/file')", "wipe('data')", "run('echo > data/file')":
+        code = f"{start}\ntidy.make('new')\ntidy.make('new')\ntidy.{call}"
+        result = nats_lab.run("natslab snippet --wait 60s", f"# Title\n```{language}\n{code}\n```")
+        assert (result.exit_code, (tmp_path / "data/file").read_text()) == (1, "mine")
+        (tmp_path / "new").unlink()
 
 
 def test_each_nats_command_with_a_path_is_known_to_read_it_or_is_refused():

@@ -19,6 +19,7 @@ from natslab.servers.programs.launch import prepare
 from natslab.tools.peers.catalogue import environment
 from natslab.tools.peers.downloads import find_download
 from natslab.tools.snippets import cache
+from natslab.tools.snippets.file_calls import PAGE_REMEDY
 from natslab.tools.snippets.languages.node.analysis import ALIASES, analyse, choose_supply, translate_import
 from natslab.tools.snippets.languages.node.documentation import omit_documentation_imports
 from natslab.tools.snippets.literals import blank_literals
@@ -27,6 +28,7 @@ from natslab.tools.snippets.source import Source
 from natslab.tools.snippets.tools import CompileError, require, run_tool
 
 _NODE_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")
+_FILE_GUARD = Path(__file__).with_name("file_guard.cjs")
 _HOOKS, _SUPPLIER = Path(__file__).with_name("hooks.mjs"), Path(__file__).with_name("supply.mjs")
 _LOADER = re.compile(r"(?<!\S)(?:-r|--require|--import|--(?:experimental-)?(?:loader|transform-types))\b")
 _SIGNATURE = re.compile(r"\s*(?:static )?(?:async )?\w+\([^()]*\): \w")
@@ -59,9 +61,11 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     node, pinned, is_typed = require("node").path, find_download("node"), source.language == "typescript"
     code = re.sub(r"\A(\s*)#!", r"\1//", source.numbered)
     is_module = not re.search(r"\brequire\(", code) or bool(re.search(r"(?m)^\s*import\b", code))
+    command = [node, *["--require", str(_FILE_GUARD)] * source.is_page]
+    env = env | {"NATSLAB_PAGE_REMEDY": PAGE_REMEDY} if source.is_page else env
     if pinned is None or _has_own_loader(source):
         file = _place(source, code, folder, ".mts" if is_typed else ".mjs" if is_module else ".cjs")
-        result = Plan(prepare([node, str(file), *arguments], None, env), file)
+        result = Plan(prepare([*command, str(file), *arguments], None, env), file)
         if pinned is None and not re.search(r"\b(?:import|require)\b", code):
             result.notes.append("For natslab to complete a fragment, run: %natslab download typescript")
         return result
@@ -80,7 +84,7 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     if omissions:
         source = dataclasses.replace(source, is_verbatim=False)
     file = _place(source, analysis.code, folder, ".mjs" if is_module or analysis.is_module else ".cjs")
-    supply, command = choose_supply(analysis), [node]
+    supply = choose_supply(analysis)
     notes = [note for name in analysis.imports if (note := _check_import(name, file, pinned))]
     if is_typed or notes or (file != source.path and any(n.startswith(".") for n in analysis.imports)):
         settings = {"download": pinned, "aliases": ALIASES, "file": file, "home": source.home.as_uri()}
