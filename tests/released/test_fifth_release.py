@@ -76,7 +76,7 @@ def test_script_and_transcript_reach_only_the_lab(tmp_path):
     with Standalone(tmp_path, "debug: true") as other:
         for path in (script, transcript):
             path.write_text(path.read_text().replace("PORT", str(other.port)))
-        terminal("snippet", script, "--report", report, "--", "hello", status=3)
+        terminal("snippet", script, "--report", report, "--force", "--", "hello", status=3)
         assert "blue" in terminal("snippet", transcript).splitlines()[-1]
         assert "connection created" not in other.log
     text = report.read_text("utf-8")

@@ -139,7 +139,7 @@ class Hooks:
         self.folder = folder
         self.has_refused = False
         configs = [server.config for server in fleet.servers.values()]
-        self._settings = policy.make_settings(folder) | {
+        self._settings: dict[str, Any] = policy.make_settings(folder) | {
             "url": "$NATS_URL",
             "users": list(fleet.accounts.users),
             "ports": list_server_ports(fleet),

@@ -82,7 +82,7 @@ class ProjectCopy:
     def _add_folder(self, folder: Path) -> list[Path]:
         """Add a folder with its own files, and return the folders in it that are no `tools`."""
         self.folders.append(folder)
-        children = []
+        children: list[Path] = []
         for entry in _list_entries(folder):
             with contextlib.suppress(OSError):  # it has just been removed, or is out of reach
                 if entry.is_file():

@@ -49,7 +49,7 @@ def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tm
     monkeypatch.setattr(search, "REPEATS", 1)
     first = run_in_terminal("natslab challenge check doubler --out kept -- python ../worker.py")
     assert first.exit_code == 1, first.output
-    (reason,) = (line for line in first.stdout.splitlines() if line.startswith("Once each:"))
+    (reason,) = (line for line in first.stdout.splitlines() if line.startswith('The guarantee "Once each"'))
     assert "deliver NUMBERS #1, attempt 2" in first.stdout and Path("kept/run.html").is_file()
     assert "skipped" not in first.stdout  # it was confirmed in real time
     assert [first.output.count(f"({stage})") for stage in ("doubles", "crashes")] == [1, 1]
@@ -106,7 +106,7 @@ def test_judge_fails_with_a_diagram_in_a_lab_of_its_own(doubler):
     first, same, other = (grade.results[0].reason for grade in grades)
     assert first.startswith("Greeting:") and first == same != other
     assert grades[0].exit_code == 1 and 'reply "hello"' in grades[0].finding.diagram()
-    with pytest.raises(AssertionError, match="Greeting:"):
+    with pytest.raises(AssertionError, match="Greeting"):
         grades[0].check()
 
 
@@ -137,7 +137,7 @@ def test_fault_that_never_strikes_is_not_a_pass(doubler):
 @pytest.mark.slow
 def test_failing_stage_earns_no_points_in_nbgrader(doubler, monkeypatch):
     monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
-    with pytest.raises(CommandError, match="Greeting:"):
+    with pytest.raises(CommandError, match="Greeting"):
         parse(f"natslab challenge check doubler --stage greets -- {WORKER}").run()
 
 

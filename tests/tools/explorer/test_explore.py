@@ -67,9 +67,18 @@ def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tm
 
 
 @pytest.mark.slow
+def test_output_folder_with_a_file_of_the_user_is_refused_before_the_first_run(explore, tmp_path):
+    explore(more="open('loaded', 'w').close()", write_only=True)
+    (tmp_path / "output.log").write_text("mine")
+    words = shlex.split("--out . --only 'kill before ack 2' scenario.py -- python worker.py")
+    assert exploring.main("explore", words) and not (tmp_path / "loaded").exists()
+    assert exploring.main("explore", ["--force", *words]) == 1 and (tmp_path / "run.html").is_file()
+
+
+@pytest.mark.slow
 def test_finding_is_reported_even_if_its_folder_cannot_be_written(explore, tmp_path, monkeypatch, capsys):
-    explore(write_only=True)
-    (tmp_path / "kept" / "output.log").mkdir(parents=True)  # permissions would not stop root
+    # It appears after natslab's check of the folder. Permissions would not stop root.
+    explore(more="import os; os.makedirs('kept/output.log', exist_ok=True)", write_only=True)
     monkeypatch.setattr(exploring, "tempfile", SimpleNamespace(mkdtemp=lambda prefix: tmp_path / "fallback"))
     words = shlex.split("--out kept --only 'kill before ack 2' scenario.py -- python worker.py")
     assert exploring.main("explore", words) == 1
