@@ -6,6 +6,7 @@ depending on what else has happened.
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
 from natslab.tape.event import Deliver
@@ -72,7 +73,7 @@ class Verdicts:
         if finding.reason in _EVICTIONS and not finding.stream.startswith(BUCKETS):
             return not self._were_delivered(finding)
         if topic in _STOPS:
-            return self._is_stopped(finding)
+            return self._is_stopped(finding) or (topic == "at limit" and self._has_cut_batch(finding))
         if topic == "inactive" and (finding.stream, finding.consumer) in self._failed:
             return True
         if topic in _WITHHOLDING and any(map(self._is_starved, self._list_consumers(finding))):
@@ -121,6 +122,20 @@ class Verdicts:
             return False
         is_full = 0 < record.limit <= ledger.count_unacked(record)
         return (record.paused or is_full) and ledger.count_undelivered(record) > 0
+
+    def _has_cut_batch(self, finding: Finding) -> bool:
+        """Return whether a pull timed out short, although the consumer at its limit had more to deliver."""
+        key = finding.stream, finding.consumer
+        own = [
+            e for e in self._history.list_all(Deliver) if (e.stream, e.consumer) == key and e.n >= finding.n
+        ]
+        caught_up = next((event.n for event in own if not event.pending), math.inf)
+        return any(
+            (pull.data.get("stream"), pull.data.get("consumer"), pull.data.get("end")) == (*key, "expired")
+            and pull.data.get("received")
+            and finding.n < pull.n < caught_up
+            for pull in self._history.list_snaps("pulls")
+        )
 
     def _is_about(self, report: RunReport, finding: Finding) -> bool:
         """Return whether a finding concerns the run of a report, or a consumer that was read during it."""

@@ -196,3 +196,15 @@ await nc.publish("quote", reply=inbox.subject)
 for _ in range(3): await inbox.next_msg(30)"""
     with Lab.start() as lab:
         assert "3 replies" in run(lab, code, "").terminal()
+
+
+@pytest.mark.parametrize("limit", [2, 3])
+def test_a_batch_that_max_ack_pending_cuts_short_is_a_remark(limit):
+    code = f"""sub = await js.pull_subscribe("s", "c", config=ConsumerConfig(max_ack_pending={limit}))
+batch = await sub.fetch(8, timeout=2)
+while (await sub.consumer_info()).num_waiting: await asyncio.sleep(0.05)
+for msg in batch: await msg.ack_sync(30)
+await sub.unsubscribe()"""
+    with Lab.start() as lab:
+        result = run(lab, START + code, "")
+    assert ("at limit" in {answer.topic for answer in result}) == (limit == 2), result.json()
