@@ -217,6 +217,9 @@ class Attached(Recording):
         """The views that `view` has created so far."""
         return list(self._views.values())
 
-    def record(self, path: str | Path | None = None) -> Block:
-        """Return a `Block` that records a `with` block's events, and saves them to `path` if given."""
-        return Block(self.tape, self.settle, path)
+    def record(self, path: str | Path | None = None, *, force: bool = False) -> Block:
+        """Return a `Block` that records a `with` block's events, and saves them to `path` if given.
+
+        `force` is as in `Lab.save`.
+        """
+        return Block(self.tape, self.settle, path, force)
