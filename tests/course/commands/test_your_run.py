@@ -276,6 +276,8 @@ def test_a_sequence_number_is_shown_as_one_and_does_not_stand_for_a_count():
         "  stored with …: sequence 4 (original: sequence 1)",
         "  messages stored: 4 (original: 1)",
     ]
+    old, new = (record(f"ORDERS {n} of billing: acknowledged") for n in (1, 4))
+    assert "message 4 (original: message 1)" in YourRunCard(new, old).text()
 
 
 @pytest.mark.parametrize("headline", ["n3 is down.", "ben got 4."])

@@ -19,7 +19,8 @@ _MEASURED = "measured: "
 _VARYING = re.compile(rf"^{_MEASURED}|^\[\w+(?<=[a-z])\] |, (the (meta )?leader|a follower)\b")
 _NO_DIGITS = str.maketrans("", "", "0123456789")
 _TOKEN = re.compile(r"(?:-(?=\d))?\w+(?:[.,-]\w+)*|.")
-_POSITION = re.compile(r"(?i)\b(sequence(?: number)?|seq|message|revision) $")  # the words before a number
+#: A number, written as …, that is a position: after such a noun, or as `%natslab ack` reports it.
+_POSITION = re.compile(r"(?i)\b(sequence(?: number)?|seq|message|revision) …|^\S+ … of \S+: ")
 _NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
 
 
@@ -134,8 +135,9 @@ def _compare_line(old: str, new: str) -> Difference:
     ):
         values = (line.removeprefix(name + colon) if colon else line for line in (old, new))
         return Difference(one_line(name, MAX_LABEL) if colon else "output", *_shorten_pair(*values), varies)
-    if (position := _POSITION.search(start)) and (before + now).isdecimal():
-        return Difference(f"{start[: position.start()]}…{end}", before, now, varies, position[1].lower())
+    if (position := _POSITION.search(f"{start}…{end}")) and (before + now).isdecimal():
+        label = f"{start.removesuffix(position[1] + ' ') if position[1] else start}…{end}"
+        return Difference(label, before, now, varies, (position[1] or "message").lower())
     return Difference(f"{start}…{end}".removesuffix(": …"), *_shorten_pair(before, now), varies)
 
 
