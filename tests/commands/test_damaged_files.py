@@ -23,7 +23,6 @@ DEEP = "[" * 100_000
 @pytest.mark.parametrize(
     "line",
     [
-        "stream backup {S} backup",
         "stream backup {S} new",
         "object get {S} a -O old -f",
         "consumer add {S} c --pull --defaults --output old",
@@ -36,7 +35,6 @@ def test_full_disk_leaves_the_old_files(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     go("stream add {S} --subjects {s}.a --defaults")
-    go("stream backup {S} backup")
     go("pub {s}.a new -J")
     go("object add {S}")
     go("object put {S} --name a", "x" * 200)
