@@ -256,6 +256,31 @@ def test_a_server_that_left_an_unrecorded_cluster_stays_out() -> None:
     assert_refused("up --servers 4")
 
 
+def test_an_unrecorded_cluster_opens_after_a_peer_remove() -> None:
+    shutil.copytree(RELEASED / "store-record-1", STORE)
+    shutil.rmtree(STORE / "n2/jetstream/SYS/_js_/_meta_")  # as a server does when it is removed as a peer
+    forget_record()
+    assert "--servers 2" in assert_refused("up")
+    assert Store(STORE, cluster(2)).topology == cluster(2)
+
+
+def test_a_cluster_without_the_data_of_most_servers_is_refused() -> None:
+    go("natslab up --servers 3 --store data")
+    fill(replicas=3)
+    go("natslab down")
+    shutil.rmtree(STORE / "n3")
+    assert Store(STORE, cluster(3)).topology == cluster(3)
+    shutil.rmtree(STORE / "n2")
+    assert_refused("up --servers 3", "n2 and n3")
+
+
+def test_a_single_servers_data_is_refused_under_the_record_of_a_cluster() -> None:
+    shutil.copytree(RELEASED / "store-record-1", STORE)
+    shutil.rmtree(STORE / "n1")
+    shutil.copytree(RELEASED / "store-0.1.0" / "n1", STORE / "n1")
+    assert_refused("up --servers 2", str(STORE / "n1"))
+
+
 def test_folders_that_no_lab_made_are_refused() -> None:
     shutil.copytree(RELEASED / "store-0.1.0", STORE)
     (STORE / ".natslab.lock").touch()

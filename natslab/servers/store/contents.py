@@ -27,7 +27,8 @@ class ServerData:
     Attributes
     ----------
     streams: the folder of each file stream, ACCOUNT/streams/NAME.
-    meta: the folder of its meta group, SYSTEM_ACCOUNT/_js_/_meta_; None if it was not in a cluster.
+    meta: the folder of its meta group, SYSTEM_ACCOUNT/_js_/_meta_; None if it was not in a cluster. After
+        a peer-remove the server has deleted that folder, and only its parent is left.
     """
 
     streams: tuple[Path, ...]
@@ -57,7 +58,8 @@ def owner_of(folder: Path) -> str:
 def read_data(folder: Path) -> ServerData | None:
     """Return the data in a server's `jetstream` folder; None if it has no stream and no meta group."""
     streams = sorted(file.parent for file in folder.glob("*/streams/[!.]*/meta.inf"))  # .NAME is deleted
-    meta = next(folder.glob("*/_js_/_meta_"), None)
+    deleted = (groups / "_meta_" for groups in folder.glob("*/_js_"))
+    meta = next(itertools.chain(folder.glob("*/_js_/_meta_"), deleted), None)
     return ServerData(tuple(streams), meta) if streams or meta else None
 
 

@@ -51,6 +51,7 @@ class Store:
             self._check_auth()
             self._restore_servers()
             self._data = {name: self._data[name] for name in self.topology.names if name in self._data}
+            self._check_cluster_data()
             self._check_system_account()
             self._check_version()
             self._restore_settings()
@@ -190,6 +191,26 @@ class Store:
             raise self._refusal(
                 f"has the data of {stored}, and this lab would have {_describe_places(wanted)}"
             )
+
+    def _check_cluster_data(self) -> None:
+        """Raise LabError if a server's streams would meet a meta group that does not know them."""
+        for name in (name for name, data in self._data.items() if data.streams):
+            if not self.topology.cluster_of(name):
+                continue
+            if not self._data[name].meta:
+                raise LabError(
+                    f"{self.folder / name} has the data of a server without a cluster, and the store's "
+                    "cluster would delete its streams.",
+                    "Move that folder into an empty store, and start that store without a cluster.",
+                )
+            voters = self.topology.meta_group_of(name)
+            missing = [voter for voter in voters if voter not in self._data]
+            if 2 * len(missing) > len(voters):
+                raise LabError(
+                    f"The store {self.folder} lacks the data of {join_names(missing)}, which would form a "
+                    f"new cluster without the streams of {name}.",
+                    "Put their folders back, or use another store.",
+                )
 
     def _check_system_account(self) -> None:
         """Raise LabError if a cluster would not find its meta group, and so would delete all its streams."""
