@@ -187,7 +187,10 @@ class Observer:
         else:
             servers = await self.roll_call(report)
 
-        connected_to = self.info.get("server_id")
+        connected_to, reconnects = self.info.get("server_id"), self.client.stats["reconnects"]
+
+        def stayed_connected() -> bool:
+            return self.client.is_connected and self.client.stats["reconnects"] == reconnects
 
         async def send(subject: str, body: Mapping[str, Any], expect: Collection[str]) -> list[Json]:
             """Send one request for the pager, and return the replies that come from servers."""
@@ -198,7 +201,7 @@ class Observer:
             )
             return [reply for reply in replies if server_of(reply)]
 
-        return Pager(send, self.info, servers, varz, scope, self.may, self._lost)
+        return Pager(send, self.info, servers, varz, scope, self.may, self._lost, stayed_connected)
 
     async def request(
         self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = TIMEOUT

@@ -83,6 +83,7 @@ class Pager:
     may: whether the client is known to be allowed to publish to a subject.
     lost: server id -> report -> the `time.monotonic` at which a reply of estimated size did not arrive. The
         caller keeps it for later pagers, and removes a server whose reply was only late.
+    stayed_connected: whether the client has kept its connection. If not, that explains a missing reply.
     """
 
     def __init__(
@@ -94,8 +95,9 @@ class Pager:
         scope: str = "SERVER",
         may: Callable[[str], bool] = lambda subject: False,
         lost: dict[str, dict[str, float]] | None = None,
+        stayed_connected: Callable[[], bool] = lambda: True,
     ) -> None:
-        self._lost = {} if lost is None else lost
+        self._lost, self._stayed_connected = {} if lost is None else lost, stayed_connected
         self._answered: set[tuple[str, str]] = set()  # (server id, report)
         self._send, self._scope, self._may = send, scope, may
         self._roster = Roster(info, servers, (varz or {}).values())
@@ -242,7 +244,7 @@ class Pager:
         reply = next((reply for reply in replies if reply["server"].get("id") == server["id"]), None)
         if reply is None:
             self._omit(server, f"its {report}", _LATE)
-            if is_estimated:
+            if is_estimated and self._stayed_connected():
                 self._lost.setdefault(server["id"], {})[report] = time.monotonic()
         else:
             self._answered.add((server["id"], report))

@@ -84,6 +84,18 @@ def test_large_pages_need_the_limit_of_the_receiving_server(deployment):
     assert mentions(pager.omitted, "edge", "CONNZ")
 
 
+def test_a_reply_that_is_lost_with_the_clients_connection_pauses_no_report(deployment):
+    deployment.start()
+    account = deployment.attach("app", None).survey.account
+    pager = run(account.pager("CONNZ"))
+    assert run(pager.request("CONNZ"))
+    deployment.kill("e1")
+    until(lambda: not account.client.is_connected)
+    for _ in range(2):
+        assert run(pager.request("CONNZ")) == []
+    assert len(pager.omitted) == 1 and not account._lost
+
+
 def test_no_list_is_requested_if_its_names_are_late(deployment):
     hub_and_leaf(deployment)
     run(many_consumers(deployment, "edge", 150))
