@@ -239,3 +239,11 @@ def test_a_stream_larger_than_the_server_names_the_limit(lab, storage, limit):
     with pytest.raises(ClientError) as caught:
         lab.run(f"stream add HUGE --subjects huge --max-bytes 4GiB --storage {storage} --defaults")
     assert limit in caught.value.what and "delete" not in caught.value.hint
+
+
+@pytest.mark.slow
+def test_the_limit_is_named_while_a_server_is_down():
+    with Lab.start(servers=3) as lab:
+        lab.server(min(lab.servers.keys() - {lab.leader()})).kill()
+        with pytest.raises(ClientError, match=r"1\.0 GiB"):
+            lab.run("stream add HUGE --subjects huge --max-bytes 4GiB --defaults")

@@ -19,6 +19,7 @@ from natslab.commands.jetstream.unreachable import (
     unreachable_servers,
 )
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, Timeout
+from natslab.servers.cluster.readiness import filter_running
 from natslab.servers.config.server import Limits
 from natslab.tape.subject import matches
 
@@ -66,7 +67,7 @@ async def _oversized_stream_error(context: Context, error: NatslabError) -> Nats
     fleet, size = context.lab.fleet, error.body.get("max_bytes") or 0
     in_memory = error.body.get("storage") == "memory"
     kind, setting = ("memory", "max_mem") if in_memory else ("storage", "max_file")
-    voters = fleet.topology.meta_group_of(origin_server(context))
+    voters = filter_running(fleet, list(fleet.topology.meta_group_of(origin_server(context))))
     capacities = [(await fleet.query(name, "jsz")).get("config", {}).get(f"max_{kind}", 0) for name in voters]
     name = fleet.accounts.user(context.lab_user)[0] if context.lab_user else fleet.topology.default_account
     limits = fleet.accounts.tenants[name].limits if name in fleet.accounts.tenants else Limits()
