@@ -84,6 +84,13 @@ def test_a_consumer_keeps_the_omitted_fields_that_nack_keeps(go: Bench) -> None:
     assert (after.get("filter_subject"), len(after["filter_subjects"]), after["max_deliver"]) == (None, 2, -1)
 
 
+def test_a_filter_called_none_is_not_omitted(go: Bench) -> None:
+    subjects = [f"{go.stream.lower()}.>", "none"]
+    go("js apply", resources(stream(go.stream, subjects=subjects), consumer(filterSubject=subjects[0])))
+    go("js apply", resources(consumer(filterSubject="none")))
+    assert go.info("work")["config"]["filter_subject"] == "none"
+
+
 def test_applying_again_sends_no_change(go: Bench) -> None:
     assert set(actions(go("js apply", EVERY_FIELD))) == {"created"}
     again = go("js apply --trace", EVERY_FIELD)

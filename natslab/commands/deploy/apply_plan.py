@@ -343,8 +343,9 @@ def _keep_omitted(
     Adds a warning that names those which differ from what a new consumer would get.
     """
     kept: dict[str, Any] = {}
+    stated = {name for name, value in resource.config.items() if (name, value) != ("priority_policy", "none")}
     for group in _KEPT_IF_OMITTED:
-        if all(resource.config.get(name, "none") == "none" for name in group):
+        if not stated.intersection(group):
             kept |= {name: current[name] for name in group if name in current}
     config = {**resource.config, **kept}
     fresh, updated = (rules.complete_consumer(each, stream, -1) for each in (resource.config, config))
