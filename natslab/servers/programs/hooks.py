@@ -96,6 +96,10 @@ def _check_unconfined(
 
 def _prepare(launch: Launch, settings: dict[str, Any]) -> Launch:
     """Return what to start in place of a launch. Raises ConfinementError."""
+    with contextlib.suppress(OSError), open(launch.argv[0], "rb") as file:
+        head = file.read(512)
+        if not (USES_CMD or head.startswith(b"#!") or b"\0" in head):
+            return launch  # only a shell would run it as a script, and the system reports that
     child = children.prepare_child(
         children.Child(launch.argv[0], launch.argv, launch.env),
         str(launch.cwd),

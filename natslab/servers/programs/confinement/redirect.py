@@ -102,7 +102,7 @@ def _patch_nats_py(module: Any) -> None:
     async def connect(self: Any, servers: object = "", *arguments: Any, **options: Any) -> Any:
         if _IS_SNIPPET:
             clients.append(self)
-        if _IS_SNIPPET and type(self).__module__.startswith("natslab."):  # the nats command reports by itself
+        if type(self).__module__.startswith("natslab."):  # that of the nats command has its own addresses
             return await original(self, _URL, *arguments, **options)
         return await original(self, _redirect_options(servers, options), *arguments, **options)
 
@@ -161,6 +161,7 @@ def _patch_uvloop(module: Any) -> None:
     module.Loop = asyncio.SelectorEventLoop
     if sys.version_info < (3, 12):  # asyncio's loop then needs its own policy to start programs
         module.EventLoopPolicy = asyncio.DefaultEventLoopPolicy
+        module.install = lambda: None
 
 
 def _patch_ssl(module: Any) -> None:
