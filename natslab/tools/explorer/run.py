@@ -480,7 +480,9 @@ class _Run:
                     )
                 late = now - (quiet_since if self._baseline or plan.first_retry else first) - retry
                 is_overdue = late > MAX_BUSY or (late > 0 and not self._services.is_computing())
-                if is_overdue and not (tracker.may_retry or self._may_retry_late()):
+                # The retry may have come during the check.
+                has_retried = self._has_waited_for_retry and tracker.active != active
+                if is_overdue and not (tracker.may_retry or has_retried or self._may_retry_late()):
                     has_resumed = await self._has_work_resumed(worked)
                     if not has_resumed:
                         raise failure
