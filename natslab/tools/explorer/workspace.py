@@ -36,6 +36,7 @@ _OPTION = re.compile(r"-[\w.-]+=")
 _STATE_SUFFIXES = (".db", ".sqlite", ".sqlite3", ".log")  # every run begins without these
 _SQLITE_JOURNALS = ("-wal", "-journal")
 _COMPILED_SUFFIXES = (".go", ".java", ".jar", ".dll")  # such code does not know where its source is
+_BUILD_FILE = re.compile(r"Cargo\.toml|pom\.xml|.+\.csproj")  # its tool finds the sources beside it
 _MODULE = re.compile(r"([A-Za-z_]\w*)[\w.]*(?::\w+)?")  # as in `python -m shop.worker` or `uvicorn main:app`
 _IN_PLACE = "To let it use and change your own files instead, pass --cwd to explore."
 
@@ -134,6 +135,8 @@ def _is_script(path: Path) -> bool:
     """Return whether code is interpreted, so that it can find files by its own path."""
     if path.suffix in _COMPILED_SUFFIXES or (_INTERPRETER.fullmatch(path.stem) and not path.suffix):
         return False
+    if _BUILD_FILE.fullmatch(path.name):
+        return False
     if {PACKAGES, "site-packages"} & {*path.resolve().parts} or os.path.exists(
         path.parent.parent / "pyvenv.cfg"
     ):
@@ -208,7 +211,8 @@ def _classify(launch: Launch) -> Iterator[_Argument]:
         has_script |= expects_script and word in ("-c", "--eval")
         if index and (is_file or (is_folder and not is_module and not (is_switch and word == "run"))):
             use: _Use
-            if (is_interpreter and is_file) or (previous in _PRELOAD_FLAGS and _is_code(source)):
+            is_tool = is_file and (is_interpreter or _BUILD_FILE.fullmatch(source.name))
+            if is_tool or (previous in _PRELOAD_FLAGS and _is_code(source)):
                 use = "code"
             elif expects_script and not is_switch and (not is_wrapped or _is_code(source)):
                 use, has_script = "code", source.suffix not in (".sh", ".go")  # more code may follow these

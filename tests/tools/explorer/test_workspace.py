@@ -107,6 +107,13 @@ def test_copy_of_a_project_shares_only_its_packages(project, folder):
     assert (folder / "ledger").read_text() == "setup"
 
 
+@pytest.mark.parametrize("name", ["Cargo.toml", "pom.xml", "worker.csproj"])
+def test_a_build_file_stays_with_its_sources(project, folder, name):
+    Path(name).touch()
+    isolated = workspace.isolate(launch(f"/opt/build run --project {project / name} ./ledger"), folder)
+    assert isolated.argv[3] == str(project / name) and (folder / "ledger").is_file()
+
+
 def test_state_starts_empty_and_setup_takes_precedence(project, folder):
     (folder / "worker").mkdir()
     original = launch("python worker.py orders.db data worker/")
