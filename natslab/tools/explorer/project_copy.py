@@ -56,12 +56,10 @@ class ProjectCopy:
             for child in copy._add_folder(folder):
                 if child not in required:
                     optional.append((cls(root)._add_tree(child), child))
-        files, size = len(copy.files), copy.size
-        for part, child in sorted(optional, key=lambda each: (len(each[0].files), each[1])):
-            if (
-                len(copy.files) - files + len(part.files) > MAX_FILES
-                or copy.size - size + part.size > MAX_SIZE
-            ):
+        copy.tools = [folder for folder in copy.tools if folder not in required]
+        count, size = copy._count(), copy.size
+        for part, child in sorted(optional, key=lambda each: (each[0]._count(), each[1])):
+            if copy._count() - count + part._count() > MAX_FILES or copy.size - size + part.size > MAX_SIZE:
                 copy.oversized.append(child)
             else:
                 copy.folders += part.folders
@@ -70,13 +68,17 @@ class ProjectCopy:
                 copy.size += part.size
         return copy
 
+    def _count(self) -> int:
+        """Return the number of files and folders to create. Links can multiply even empty folders."""
+        return len(self.files) + len(self.folders)
+
     def _add_tree(self, top: Path) -> ProjectCopy:
         """Add a folder with all that is below it, until that is known to be too much; return this copy."""
-        pending, seen = [top], set()
-        while pending and len(self.files) <= MAX_FILES and self.size <= MAX_SIZE:
-            if (real := os.path.realpath(folder := pending.pop())) not in seen:  # a link can form a loop
-                seen.add(real)
-                pending += self._add_folder(folder)
+        pending: list[tuple[Path, tuple[str, ...]]] = [(top, ())]
+        while pending and self._count() <= MAX_FILES and self.size <= MAX_SIZE:
+            folder, ancestors = pending.pop()
+            if (real := os.path.realpath(folder)) not in ancestors:  # a link can form a loop
+                pending += [(child, (*ancestors, real)) for child in self._add_folder(folder)]
         return self
 
     def _add_folder(self, folder: Path) -> list[Path]:

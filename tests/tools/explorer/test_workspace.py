@@ -149,6 +149,21 @@ def test_files_around_the_code_are_copies(project, folder, command):
     assert (root / "node_modules" / "nats").resolve() == project / "node_modules" / "nats"
 
 
+@needs_links
+def test_a_folder_and_a_link_to_it_are_both_in_the_copy(project, folder):
+    Path("data/v2").mkdir()
+    Path("data/v2/rules").write_text("mine")
+    Path("data/current").symlink_to("v2", target_is_directory=True)
+    root = Path(workspace.isolate(launch("python worker.py"), folder).argv[1]).parent
+    assert [(root / "data" / name / "rules").read_text() for name in ("v2", "current")] == ["mine", "mine"]
+
+
+def test_a_script_inside_a_cache_folder_is_copied(project, folder):
+    Path("worker/CACHEDIR.TAG").touch()
+    script = Path(workspace.isolate(launch("python worker/__main__.py"), folder).argv[1])
+    assert script.read_text() == "mine" and project not in script.resolve().parents
+
+
 def test_a_folder_that_is_too_large_to_copy_is_named(project, folder):
     os.truncate("data/seen.json", project_copy.MAX_SIZE + 1)
     root = Path(workspace.isolate(launch("python worker.py"), folder).argv[1]).parent
