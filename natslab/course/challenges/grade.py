@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import sys
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
@@ -22,6 +23,12 @@ _SIGNS = {"passed": "✓", "failed": "✗", "undecided": "?"}
 #: In the plain text of a cell's output, a stage is marked like any other task.
 _TASK_SIGNS = {"✓": "[x]", "✗": "[/]", "?": "[?]"}
 _OUTPUT_LINES = 8  # of the program's output, after a failure
+
+
+def _choose_sign(status: Status) -> str:
+    """Return the sign of a status, in ASCII where the output would print "?", which means undecided."""
+    encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
+    return _SIGNS[status] if "✓".encode(encoding, "ignore") else _TASK_SIGNS[_SIGNS[status]]
 
 
 @dataclass
@@ -111,7 +118,7 @@ class Grade:
         stages, stage = self.challenge.stages, result.stage
         ending = "is undecided" if result.status == "undecided" else result.status
         place = f"Stage {stages.index(stage) + 1} of {len(stages)}"
-        line = f"{_SIGNS[result.status]} {place} ({stage.name}) {ending}."
+        line = f"{_choose_sign(result.status)} {place} ({stage.name}) {ending}."
         return [line, f"measured: {result.measured}"] if result.measured else [line]
 
     def describe_reason(self, result: StageResult) -> str:

@@ -1,6 +1,7 @@
 """Grading a teacher's challenge: stages, replays, progress and bad input."""
 
 import asyncio
+import io
 import shlex
 from pathlib import Path
 
@@ -14,6 +15,7 @@ import natslab
 from natslab.cli import main
 from natslab.commands import parse
 from natslab.course.challenges import definition, workloads
+from natslab.course.challenges.grade import Grade, StageResult
 from natslab.course.challenges.grader import check_challenge
 from natslab.course.commands.roster_report import format_report
 from natslab.course.lessons import progress, roster
@@ -132,6 +134,15 @@ def test_error_in_the_challenge_is_undecided(doubler, tmp_path, file, old, stage
 @pytest.mark.slow
 def test_fault_that_never_strikes_is_not_a_pass(doubler):
     assert check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 9").status == "undecided"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "latin-1"])
+def test_each_status_has_its_own_sign_in_any_terminal(encoding, monkeypatch):
+    challenge = definition.find_challenge("work-queue", Path.cwd())
+    monkeypatch.setattr("sys.stdout", io.TextIOWrapper(io.BytesIO(), encoding))
+    results = (StageResult(challenge.stages[0], status) for status in ("passed", "failed", "undecided"))
+    lines = [Grade(challenge, "work-queue", [], 1).describe_stage(result)[0] for result in results]
+    assert len({line.encode(encoding, "replace").split()[0] for line in lines}) == 3
 
 
 @pytest.mark.slow
