@@ -16,6 +16,7 @@ from natslab._util.secret_detection import (
     is_secret,
     looks_like_password,
 )
+from natslab._util.user_secrets import could_be_name
 
 _MAX_NESTING = 2  # of code in strings, comments and here-documents
 MIN_UNIQUE = 6  # characters; a shorter secret that recurs in another string is a coincidence
@@ -28,6 +29,8 @@ _WORDS = re.compile(r"(?:[\s$,:/._-]*+(?:[A-Za-z][a-z]{2,}+)++\d?+(?![^\W_]))+")
 #: A setting without quotes, as in YAML or a server's configuration.
 _SETTING = re.compile(r"""(?m)(?:^|[{,])[ \t-]*+([\w-]++) *[:=] *([^\s"'`,;(){}\[\]]++)(?= *(?:$|[,}#]))""")
 _SCHEME = re.compile(r"(?i)\A(?:bearer|basic|token) +")
+#: Code that takes a subject apart, where `token` means one of its parts.
+_SPLITS_SUBJECT = re.compile(r"""(?i:split)\w*\((?:[\w.]+, *)?["'/]\\{0,2}\.["'/]""")
 #: A shell's `$NAME`, and the default in `${NAME:-default}`.
 _EXPANSION = re.compile(r"""\$\{?(\w+)(?::?[-=](["']?)([^$`"'{}]+)\2\})?""")
 
@@ -35,9 +38,10 @@ _EXPANSION = re.compile(r"""\$\{?(\w+)(?::?[-=](["']?)([^$`"'{}]+)\2\})?""")
 def mask_text(text: str, language: str, is_kept: Callable[[str], bool]) -> tuple[str, set[str]]:
     """Return a text without its secrets, except where `is_kept` is true, and the secrets that were masked.
 
-    `language` is that of a snippet, or "text" for a configuration, an output or prose.
+    `language` is that of a snippet, or "text" for a configuration, an output or prose. The result may
+    be the only copy of a program, so a literal is not masked merely because it resembles a password.
     """
-    search = SecretSearch(text, language)
+    search = SecretSearch(text, language, by_form=False)
     spans = {span for span in search.spans if not is_kept(text[slice(*span)])}
     return search.replace(spans)[0], {text[slice(*span)] for span in spans}
 
@@ -70,13 +74,16 @@ def _is_secret_of(name: str, value: str) -> bool:
 
 
 class SecretSearch:
-    """The secrets in some code: their `values`, and their `spans`. `texts` has all its literal text."""
+    """The secrets in some code: their `values`, and their `spans`. `texts` has all its literal text.
 
-    def __init__(self, code: str, language: str, depth: int = 0) -> None:
+    With `by_form`, a literal such as `x7Gq92kd` is a secret wherever it is used, and so is any `token`.
+    """
+
+    def __init__(self, code: str, language: str, depth: int = 0, *, by_form: bool = True) -> None:
         language = "javascript" if language == "typescript" else language
         self.values: set[str] = set()
         self.spans: set[Span] = set()
-        self._code, self._language, self._depth = code, language, depth
+        self._code, self._language, self._depth, self._by_form = code, language, depth, by_form
         self._owners = owners = Owners(language)
         if language == "text":
             self._language, self.texts = "shell", [Text.from_span(code, 0, len(code))]
@@ -87,10 +94,13 @@ class SecretSearch:
             self._search_command(words)
         for text in self.texts:
             self._search_inside(text)
+        splits_subject = not by_form and _SPLITS_SUBJECT.search(code)
         for text, names in owners.strings:
-            value = _SCHEME.sub("", text.value)
-            if any(_is_secret_of(name, value) for name in owners.follow(names)) or (
-                looks_like_password(value) and "plain" not in map(classify_name, names)
+            value, users = _SCHEME.sub("", text.value), [*owners.follow(names)]
+            if splits_subject and could_be_name(value) and classify_name(value) != "secret":
+                users = [name for name in users if not name.lower().endswith(("token", "tokens"))]
+            if any(_is_secret_of(name, value) for name in users) or (
+                by_form and looks_like_password(value) and "plain" not in map(classify_name, names)
             ):
                 self.mark(text, len(text.spans) - len(value), len(text.spans))
         for span, names in owners.scalars:
@@ -179,7 +189,7 @@ class SecretSearch:
         argv = [word.value or HOLE for word in words]
         if not any(word.startswith("-") for word in argv):
             return
-        for index, secret in find_in_arguments(argv):
+        for index, secret in find_in_arguments(argv, by_form=self._by_form):
             word = words[index].value
             if word.endswith(secret) and (word == secret or not _is_code(word, len(word) - len(secret))):
                 self.mark(words[index], len(word) - len(secret), len(word))
@@ -199,13 +209,13 @@ class SecretSearch:
         if self._depth < _MAX_NESTING:
             if re.search(r"\s--?\w", value):
                 spans += (
-                    SecretSearch(value, "shell", self._depth + 1).spans
+                    SecretSearch(value, "shell", self._depth + 1, by_form=self._by_form).spans
                     if not re.search(r"\w\(|\[-", value)
                     else ()
                 )
             if re.search("[\"']", value):
                 language = "python" if self._language == "shell" else self._language
-                spans += SecretSearch(value, language, self._depth + 1).spans
+                spans += SecretSearch(value, language, self._depth + 1, by_form=self._by_form).spans
         for start, end in spans:
             if not re.fullmatch(r"/[\w./-]+\.\w+\]?", value[start:end]):  # a file
                 self.mark(text, start, end)

@@ -220,8 +220,13 @@ def find_in_line(line: str, depth: int = 0) -> Iterator[str]:
             yield re.sub(r"^\$\{\w+:?-(.+)\}$", r"\1", secret)
 
 
-def find_in_arguments(argv: Sequence[str], depth: int = 0) -> Iterator[tuple[int, str]]:
-    """Yield each secret in a command's arguments, after the index of its argument."""
+def find_in_arguments(
+    argv: Sequence[str], depth: int = 0, *, by_form: bool = True
+) -> Iterator[tuple[int, str]]:
+    """Yield each secret in a command's arguments, after the index of its argument.
+
+    With `by_form`, that includes any positional argument that `looks_like_password`.
+    """
     flags: dict[str, str] = {}  # those that take a password here, each with its program if known
     for index, word in enumerate(argv):
         previous = argv[index - 1] if index else ""
@@ -232,7 +237,9 @@ def find_in_arguments(argv: Sequence[str], depth: int = 0) -> Iterator[tuple[int
         is_positional = index and not word.startswith("-") and not re.fullmatch(r"--?[\w.-]+", previous)
         if is_positional and not _LOCATION.fullmatch(word):
             before = " ".join(argument[-200:] for argument in argv[max(0, index - 8) : index])
-            found += [word] * bool(looks_like_password(word) or _PASSWORD_POSITIONS.search(before))
+            found += [word] * bool(
+                (by_form and looks_like_password(word)) or _PASSWORD_POSITIONS.search(before)
+            )
         found += (
             secret for secret in find_passwords(word) if not _REFERENCE.fullmatch(secret) or " " not in word
         )

@@ -53,7 +53,7 @@ class Secrets:
         """Mask these values from now on, also where they are escaped, or encoded in Base64 or hexadecimal."""
         passwords += tuple(text for value in passwords for text in _decode_base64(value))
         masks = {form: mask for value in passwords for form in _spellings(value)}
-        distinctive = {form: mask for v in passwords if not _could_be_name(v) for form in _spellings(v)}
+        distinctive = {form: mask for v in passwords if not could_be_name(v) for form in _spellings(v)}
         self._masks, self._distinctive = self._masks.merge(masks), self._distinctive.merge(distinctive)
 
     def add_variable(self, name: str, value: str) -> bool:
@@ -68,7 +68,7 @@ class Secrets:
 
     def add_inherited(self, name: str, value: str) -> None:
         """Mask the secrets in a variable that the program may never read, unless it is an ordinary word."""
-        is_word = len(value) < _MIN_PASSPHRASE and _could_be_name(value)
+        is_word = len(value) < _MIN_PASSPHRASE and could_be_name(value)
         if not is_word and classify_name(name) != "unknown" and is_secret(name, value):
             self.add(value)
         self.add(*find_passwords(value))
@@ -95,7 +95,7 @@ class Secrets:
         return PLACEHOLDER.sub(lambda match: self._variables.get(match[1], match[0]), text)
 
 
-def _could_be_name(value: str) -> bool:
+def could_be_name(value: str) -> bool:
     """Return whether a value consists of ordinary words and numbers, like `orders.v1` or `e2e-worker-2`."""
     if len(value) < 4:
         return True

@@ -26,6 +26,8 @@ _LANGUAGES = {
 _CLUE = re.compile(r"(?i:pass|pwd|token|secret|key|auth|userinfo|login|cred)|@|eyJ|S[OAUNCX][A-Z2-7]{56}")
 _CLASS_CODE = re.compile(r"(?i)(\bclass\s+join\b[^\n]*?[\s\"'])([a-z\d]{4}(?:-[a-z\d]{4}){2})\b")
 _MAGIC_LINE = re.compile(r"(?m)^[ \t]*(?:\w+ *= *)?[%!].*")
+#: A version or a small number, as in `nkeys==0.2.1` or `first_token = 2`, or a checksum in a lock file.
+_NO_SECRET = re.compile(r"[=~^<>]*\d{1,3}(?:\.[\dx*]{1,3}){0,2}|sha\d+-[\w+/]{27,}=*")
 _MAX_PARSED = MB // 4  # characters; in longer text, only known formats and labels are found
 
 
@@ -75,22 +77,27 @@ class _Masker:
         return reader.found
 
     def _is_kept(self, value: str) -> bool:
-        """Return whether what looks like a secret is a magic's `{expression}`, or a lesson's example."""
-        return value.startswith("{") or value in self._examples
+        """Return whether what looks like a secret is a magic's `{expression}`, a version or an example."""
+        return value.startswith("{") or _NO_SECRET.fullmatch(value) is not None or value in self._examples
 
     def mask(self, text: str, language: str) -> str:
         """Return code in a snippet's language, or other "text", without its secrets."""
         self.found.update(match[2] for match in _CLASS_CODE.finditer(text))
         text = _CLASS_CODE.sub(rf"\1{MASK}", text)
         if len(text) > _MAX_PARSED:
-            lines = text.splitlines(keepends=True)
-            return "".join(
-                mask_spans(line, find_spans(line)) if _CLUE.search(line) else line for line in lines
-            )
+            return "".join(map(self._mask_line, text.splitlines(keepends=True)))
         if _CLUE.search(text):
             text, values = mask_text(text, language, self._is_kept)
             self.found |= values
         return text
+
+    def _mask_line(self, line: str) -> str:
+        """Return a line of a long text without the secrets that have a known format or a label."""
+        if not _CLUE.search(line):
+            return line
+        spans = [span for span in find_spans(line) if not self._is_kept(line[slice(*span)])]
+        self.found.update(line[slice(*span)] for span in spans)
+        return mask_spans(line, spans)
 
     def mask_notebook(self, notebook: dict[str, Any]) -> dict[str, Any]:
         """Return a copy of a notebook without secrets in its cells, and without the same ones elsewhere."""
