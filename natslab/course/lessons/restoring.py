@@ -27,6 +27,7 @@ class Restoration:
 
     written: list[str] = field(default_factory=list)  # without the progress file and the backups
     backups: list[str] = field(default_factory=list)  # copies of the files that were replaced
+    masked: list[str] = field(default_factory=list)  # written, but without their secrets
     records: int = 0  # added to the progress file
     omitted: list[str] = field(default_factory=list)  # "NAME (reason)"
     problems: list[str] = field(default_factory=list)  # sentences
@@ -41,6 +42,7 @@ class Restoration:
         """Return sentences about the backups that were made, and about what could not be restored."""
         return [
             *list_files("Your versions of the replaced files were saved as", self.backups),
+            *list_files("Type your passwords again in place of **** (or 0 for a number) in", self.masked),
             *list_files("Not restored", self.omitted),
             *self.problems,
         ]
@@ -139,14 +141,15 @@ def _stage_file(
     batch: Batch, folder: Path, name: str, file: WorkFile, reserved: set[Path], result: Restoration
 ) -> None:
     """Add a file to `batch` unless the folder has it already, with a backup of the work that it replaces."""
-    target, content = folder / name, file.content
+    target, content, is_same = folder / name, file.content, False
     if target.exists():
         existing = read_bytes(target)
-        if existing != content == mask_secrets(folder, name, existing):  # the same, but with its passwords
+        # The file here may be the same, but still have its passwords.
+        versions = [existing, mask_secrets(folder, name, existing)] if file.masked else [existing]
+        if content in versions:
             return
-        is_same = existing == content
         if name.endswith(".ipynb"):
-            is_same = digest_notebook(existing) == digest_notebook(content)
+            is_same = digest_notebook(content) in map(digest_notebook, versions)
             content = _merge_cells_run(existing if is_same else content, content if is_same else existing)
         if content == existing:
             return
@@ -155,6 +158,8 @@ def _stage_file(
     target.parent.mkdir(parents=True, exist_ok=True)
     batch.write(target, content, 0o777 if file.executable else 0o666)
     result.written.append(name)
+    if file.masked and not is_same:
+        result.masked.append(name)
 
 
 def _merge_cells_run(content: bytes, other: bytes) -> bytes:

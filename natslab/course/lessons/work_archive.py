@@ -55,6 +55,7 @@ class WorkFile:
     content: bytes
     modified: float | None = None
     executable: bool = False
+    masked: bool = False  # whether secrets were replaced when it was saved
 
 
 class _Entry(msgspec.Struct):
@@ -62,6 +63,7 @@ class _Entry(msgspec.Struct):
 
     modified: float
     executable: bool = False
+    masked: bool = False
 
 
 def pack_work(folder: Path, omitted: list[str], *, keep_secrets: bool = False) -> bytes:
@@ -98,12 +100,12 @@ def pack_work(folder: Path, omitted: list[str], *, keep_secrets: bool = False) -
                 elif _is_download(name, content):
                     omitted.append(f"{name} (an earlier download)")
                 elif not lessons.is_untouched(folder, name, content):
-                    if not keep_secrets and (masked := mask_secrets(folder, name, content)) != content:
+                    saved = content if keep_secrets else mask_secrets(folder, name, content)
+                    if is_masked := saved != content:
                         omitted.append(f"{name} (only its passwords, keys or class codes, which are masked)")
-                        content = masked
-                    remaining = max(0, remaining - len(content))
-                    entries[name] = _Entry(status.st_mtime, bool(status.st_mode & stat.S_IXUSR))
-                    _add_entry(archive, name, content, entries[name])
+                    remaining = max(0, remaining - len(saved))
+                    entries[name] = _Entry(status.st_mtime, bool(status.st_mode & stat.S_IXUSR), is_masked)
+                    _add_entry(archive, name, saved, entries[name])
         omitted.sort(key=lambda entry: entry.startswith("."))  # a home folder has dozens of hidden files
         listed = [entry.encode(errors="replace").decode() for entry in omitted[:MAX_FILES]]
         index = msgspec.json.encode({"format": FORMAT, "omitted": listed, "files": entries})
@@ -200,7 +202,9 @@ def _read_files(archive: zipfile.ZipFile, label: str, omitted: list[str]) -> dic
     for name, info in sorted(chosen.items()):
         content = _read_member(archive, info, info.file_size)
         entry = entries.get(name)
-        files[name] = WorkFile(content, entry.modified, entry.executable) if entry else WorkFile(content)
+        files[name] = (
+            WorkFile(content, entry.modified, entry.executable, entry.masked) if entry else WorkFile(content)
+        )
     return files
 
 

@@ -484,6 +484,20 @@ def test_passwords_and_class_codes_are_masked_and_the_code_is_otherwise_unchange
     assert unpack_work(pack_work(fresh, [], keep_secrets=True), "zip", [])[FIRST].content == before
 
 
+def test_a_restore_names_masked_files_and_keeps_a_notebook_that_was_only_saved_again(fresh):
+    write_cells(fresh / FIRST, ('password = "sesame"', ""))
+    write(fresh, {"app.py": 'password = "sesame"', "plain.py": "x = 1"})
+    work = unpack_work(pack_work(fresh, []), "zip", [])
+    notebook = notebook_file.read(fresh / FIRST)
+    notebook["metadata"]["kernelspec"]["display_name"] = "conda"
+    (fresh / FIRST).write_text(json.dumps(notebook))
+    (fresh / "app.py").unlink()
+    (fresh / "plain.py").unlink()
+    result = restore_work(work, fresh, [])
+    assert sorted(result.written) == ["app.py", "plain.py"] and notebook_file.read(fresh / FIRST) == notebook
+    assert ["app.py" in note and "plain.py" not in note for note in result.list_notes()] == [True]
+
+
 @pytest.mark.slow
 def test_solved_lessons_are_not_masked(tmp_path):
     for name, path in lessons.catalogue().items():
