@@ -104,7 +104,7 @@ def _prepare(launch: Launch, settings: dict[str, Any]) -> Launch:
         children.Child(launch.argv[0], launch.argv, launch.env),
         str(launch.cwd),
         settings,
-        lambda name, child, _: _check_unconfined(name, child, launch, settings),
+        lambda name, child, _, lab: _check_unconfined(name, child, launch, lab),
     )
     return replace(launch, argv=[child.file, *child.argv[1:]], env=child.env)
 
@@ -173,7 +173,8 @@ class Hooks:
             (folder / name).mkdir()
         for name in "__init__.py", "children.py", "greetings.py", "other_nats.py":
             disk.write(folder / children.PACKAGE / name, read(name))
-        disk.write(folder / children.PACKAGE / "sockets.py", read("sockets.py", "natslab._system"))
+        for name in "landlock.py", "sockets.py":
+            disk.write(folder / children.PACKAGE / name, read(name, "natslab._system"))
         disk.write(Path(launcher[-1]), _LAUNCHER)
         disk.write(folder / "sitecustomize.py", read("redirect.py"))
         disk.write(folder / "redirect.cjs", read("redirect.cjs"))

@@ -13,6 +13,7 @@ import pytest
 
 import natslab
 from natslab import CommandError, Lab
+from natslab._system.landlock import can_block_port
 from natslab.course.challenges.grader import check_challenge
 from natslab.servers.process.ports import free_port
 from natslab.servers.programs.hooks import PORT_VARIABLE, Policy
@@ -93,6 +94,17 @@ def test_a_snippet_starts_a_compiled_program_only_with_the_flag(lab, own, compil
     assert not Path("started").exists()
     lab.run("natslab snippet --wait 60s --allow-unconfined a.sh")
     assert Path("started").exists()
+
+
+@pytest.mark.skipif(not can_block_port(), reason="needs Landlock")
+@pytest.mark.parametrize("wrapper", [(), ("sh", "-c", '"$@"', "-")])
+def test_a_compiled_client_runs_beside_the_users_server_but_cannot_connect_to_it(lab, own, tmp_path, wrapper):
+    client = shutil.copy(require("nats-cli"), tmp_path / "client")
+    status, output = run(lab, *wrapper, str(client), "pub", "greetings", "hello")
+    assert status == 0, output
+    (tmp_path / "port").write_text(own)  # so that no setting names it
+    status, output = run(lab, "sh", "-c", f"{client} pub greetings hello -s $(cat {tmp_path}/port)")
+    assert status == 1 and "permission denied" in output
 
 
 @posix_only

@@ -20,6 +20,12 @@ import zlib
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+if TYPE_CHECKING or __package__ != "_natslab":
+    from natslab._system import landlock
+    from natslab.servers.programs.confinement import other_nats
+else:
+    from _natslab import landlock, other_nats
+
 #: Holds the settings from `programs.hooks.Hooks` as JSON. NATS_URL would not do, because a script may set it.
 VARIABLE = "NATSLAB_SNIPPET"
 #: The name of the package with the copies of this module and its helpers, in the hooks' folder.
@@ -101,19 +107,12 @@ def announce(kind: str, text: str, lab: dict[str, Any] = LAB) -> None:
 
 def check_unconfined(name: str, child: Child, cwd: str, lab: dict[str, Any], code: str = "") -> None:
     """Raise Refused if `name`, which natslab cannot confine, might reach another NATS."""
-    if TYPE_CHECKING or __package__ != PACKAGE:
-        from natslab.servers.programs.confinement import other_nats
-    else:
-        from _natslab import other_nats
-
-    own_ports = [*lab["ports"], *lab["websocket_ports"], *lab["proxy_ports"], *lab["other_ports"]]
-    own_ports += map(int, re.findall(r":(\d+)$", lab.get("url", "")))
     if not lab["allow_unconfined"] and (
         reason := other_nats.find_other_nats(
             [child.file, *child.argv[1:]],
             child.env,
             cwd,
-            own_ports=own_ports,
+            own_ports=_list_own_ports(lab),
             default_port=lab["default_port"],
             code=code,
         )
@@ -122,10 +121,22 @@ def check_unconfined(name: str, child: Child, cwd: str, lab: dict[str, Any], cod
         raise Refused(what, other_nats.REMEDY)
 
 
-def admit(name: str, child: Child, cwd: str = "") -> None:
+def _list_own_ports(lab: dict[str, Any]) -> list[int]:
+    ports = [*lab["ports"], *lab["websocket_ports"], *lab["proxy_ports"], *lab["other_ports"]]
+    return [*ports, *map(int, re.findall(r":(\d+)$", lab.get("url", "")))]
+
+
+def _find_port_to_block(path: str, lab: dict[str, Any]) -> int:
+    """Return the default port if another server has it and the system can keep a program from it; else 0."""
+    port = int(lab["default_port"])
+    is_needed = not lab["allow_unconfined"] and other_nats.is_taken(port, _list_own_ports(lab))
+    return port if is_needed and other_nats.connects_by_itself(path) and landlock.can_block_port() else 0
+
+
+def admit(name: str, child: Child, cwd: str = "", lab: dict[str, Any] = LAB) -> None:
     """Announce that `name` is not confined; or announce and raise Refused, as `check_unconfined` decides."""
     try:
-        check_unconfined(name, child, cwd, LAB)
+        check_unconfined(name, child, cwd, lab)
     except Refused as refusal:
         announce(REFUSED, f"{refusal.what}\n{refusal.hint}")
         raise
@@ -148,12 +159,12 @@ def prepare_child(
     child: Child,
     cwd: str = "",
     lab: dict[str, Any] = LAB,
-    on_unconfined: Callable[[str, Child, str], None] = admit,
+    on_unconfined: Callable[[str, Child, str, dict[str, Any]], None] = admit,
     depth: int = 0,
 ) -> Child:
     """Return what to start in place of `child`, so that it is confined.
 
-    If it cannot be, `on_unconfined` gets its name, itself and `cwd` first, and may raise Refused.
+    If it cannot be, `on_unconfined` first gets its name, itself, `cwd` and `lab`, and may raise Refused.
     """
     file, argv, env = child = child._replace(env={**child.env, **restore_variables(child.env, lab)})
     name, launcher = os.path.basename(file), lab["launcher"]
@@ -180,7 +191,10 @@ def prepare_child(
         if depth < _MAX_INTERPRETERS and (interpreter := _read_interpreter(os.path.join(cwd, path))):
             script = Child(interpreter[0], [*interpreter, path, *argv[1:]], env)
             return prepare_child(script, cwd, lab, on_unconfined, depth + 1)
-    on_unconfined(name, Child(path, argv, env), cwd)
+    if port := _find_port_to_block(os.path.join(cwd, path), lab):
+        on_unconfined(name, Child(path, argv, env), cwd, {**lab, "default_port": 0})
+        return Child(launcher[0], [*launcher, "--block-port", str(port), path, *argv], env)
+    on_unconfined(name, Child(path, argv, env), cwd, lab)
     return Child(path, argv, env)
 
 
@@ -287,8 +301,13 @@ def _load_settings() -> None:
         LAB.update(json.load(file))
 
 
-def _launch(argv: list[str]) -> None:
-    child = prepare_child(Child(argv[0], argv, dict(os.environ)))
+def _launch_blocked(port: str, path: str, *argv: str) -> None:
+    landlock.block_port(int(port))
+    announce(NOTE, f"{os.path.basename(path)} may not connect to the port {port}, which another server has.")
+    _launch(Child(path, [*argv], dict(os.environ)))
+
+
+def _launch(child: Child) -> None:
     if LAB["is_windows"]:  # which has no exec
         import subprocess
 
@@ -313,7 +332,7 @@ def main(argv: list[str]) -> None:
 
     For bash, `--restore [NAME COMMAND]` admits what cannot be confined, and prints the variables as an
     `export`. For Node.js, `--prepare` reads a child and its folder as JSON and prints the child to start, and
-    `--announce KIND TEXT` announces.
+    `--announce KIND TEXT` announces. `--block-port PORT FILE ARGV…` becomes a program, without that port.
     """
     if not LAB:
         _load_settings()
@@ -325,7 +344,9 @@ def main(argv: list[str]) -> None:
         elif argv[0] == "--prepare":
             *fields, cwd = json.load(sys.stdin.buffer)
             json.dump(prepare_child(Child(*fields), cwd), sys.stdout)
+        elif argv[0] == "--block-port":
+            _launch_blocked(*argv[1:])
         else:
-            _launch(argv)
+            _launch(prepare_child(Child(argv[0], argv, dict(os.environ))))
     except Refused:
         sys.exit(_EXIT_REFUSED)

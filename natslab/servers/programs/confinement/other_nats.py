@@ -10,7 +10,7 @@ import mmap
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING or __package__ != "_natslab":
     from natslab._system.sockets import is_port_in_use
@@ -42,6 +42,7 @@ _TOOL_FILES = {
     "make": r"(?:GNUm|[Mm])akefile",
     **dict.fromkeys(("docker", "docker-compose", "podman"), r"(?:docker-)?compose.*\.ya?ml"),
 }
+_RUNTIMES = ("cargo", "dotnet", "go", "java")
 _SETTINGS_FOLDERS = ("", "config", "src/main/resources")
 _MAX_READ = 256 * 1024  # bytes of each file
 
@@ -60,7 +61,7 @@ def find_other_nats(
     The signs are a listener on `default_port`, and an address in the program's settings, its `code` or its
     executable. Local addresses with one of `own_ports` are the lab's. No server is contacted.
     """
-    if default_port not in own_ports and _has_listener(default_port):
+    if is_taken(default_port, own_ports):
         return f"another server listens on localhost:{default_port}, the default address of NATS"
     for place, text in (*_list_settings(argv, env, cwd), ("its code", code)):
         for host, port in _find_addresses(text):
@@ -70,6 +71,21 @@ def find_other_nats(
         if host not in _LOCAL_HOSTS or (port not in (*own_ports, DEFAULT_PORT) and _has_listener(port)):
             return f"its executable names the NATS server {host}:{port}"
     return ""
+
+
+def is_taken(port: int, own_ports: Collection[int]) -> bool:
+    """Return whether a server other than the lab's listens on a local port."""
+    return port not in own_ports and _has_listener(port)
+
+
+def connects_by_itself(path: str) -> bool:
+    """Return whether an executable contains a NATS client, or runs one as its own process or child.
+
+    Others, such as docker, may have a daemon connect for them. A snap needs privileges to start.
+    """
+    if os.path.basename(path) in _RUNTIMES:
+        return os.path.basename(os.path.realpath(path)) != "snap"
+    return bool(_search_executable(path, rb"_INBOX"))
 
 
 def _has_listener(port: int) -> bool:
@@ -116,9 +132,14 @@ def _read_compiled_addresses(path: str) -> list[tuple[str, int]]:
     Go and Rust store their strings without separators, so a port may be followed by the next one's digits.
     """
     url = rb"nats://(?:[\w.:%~-]{1,200}@)?(\w[\w.-]{0,252}):(\d{2,5})"
+    found = _search_executable(path, url)
+    return [(host.decode(), int(digits[:length])) for host, digits in found for length in (4, 5)]
+
+
+def _search_executable(path: str, pattern: bytes) -> list[Any]:
+    """Return a pattern's matches in a file, as `re.findall` does; none if it cannot be read."""
     try:
         with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            found = re.findall(url, data)
+            return re.findall(pattern, data)
     except (OSError, ValueError):
         return []
-    return [(host.decode(), int(digits[:length])) for host, digits in found for length in (4, 5)]
