@@ -21,14 +21,14 @@ def contents(folder):
 
 
 def test_run_replaces_all_of_the_earlier_one_and_nothing_else(tmp_path):
-    assert not save_finding(None, tmp_path)
+    assert not save_finding(None, tmp_path, force=False)
     save(tmp_path, "first-run", "program-a.log")
     (tmp_path / "program-notes.log").write_text("mine")
     save(tmp_path, "second-run", "program-b.log")
     files = contents(tmp_path)
     assert files.pop("program-notes.log") == b"mine"
     assert len(files) == 3 and all(b"second-run" in content for content in files.values())
-    assert str(tmp_path) in save_finding(None, tmp_path)[0]
+    assert str(tmp_path) in save_finding(None, tmp_path, force=False)[0]
 
 
 def test_failure_leaves_the_earlier_run_whole(tmp_path):

@@ -45,9 +45,11 @@ def test_powershell_gets_its_own_form_of_a_word_that_it_would_expand():
 
 
 def test_an_interpreter_is_recognised_by_its_full_path(tmp_path):
-    (tmp_path / "worker").mkdir()
-    launch = isolate(Launch([sys.executable, "worker"], tmp_path, {}), tmp_path / "run")
-    assert launch.argv[1] == str(tmp_path / "worker")
+    (code := tmp_path / "project" / "worker").mkdir(parents=True)
+    (code / "__main__.py").write_text("pass")
+    launch = isolate(Launch([sys.executable, "worker"], code.parent, {}), tmp_path / "run")
+    copy = tmp_path / "run" / launch.argv[1]  # a folder of data would have been omitted
+    assert copy != code and (copy / "__main__.py").read_text() == "pass"
 
 
 def test_includes_are_found_with_the_systems_separator(tmp_path):
