@@ -2,13 +2,13 @@
 
 A wait is skipped with a late nak, once everything else is quiet, so the messages come in the order that real
 waiting gives. It is an approximation: backoff is ignored, and no other timer advances. A short TTL
-is therefore waited for first. Other timers are noted, so that the run can be repeated in real time.
+is therefore waited for first. Timers that still run are noted, so that the run can be repeated in real time.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import Any
 
 from natslab.clients import records
@@ -40,6 +40,7 @@ class Consumers:
     ----------
     skipped, guessed: whether a wait was skipped, and whether one was for a living holder.
     skipped_seconds: the length of those waits, one after another.
+    skipped_in_freeze: whether one was for a frozen holder, as if the freeze had outlasted it.
     timers: the streams' timers that were still running when one was skipped.
     ack_wait: the longest ack wait or pin timeout that has mattered, in seconds.
     infos: the latest info of each consumer, even if it no longer exists.
@@ -52,10 +53,10 @@ class Consumers:
     ) -> None:
         self._clients, self._tracker = clients, tracker
         self._skip, self._guess, self._handling = skip, guess, handling
-        self.skipped = self.guessed = False
+        self.skipped = self.guessed = self.skipped_in_freeze = False
         self.ack_wait = self.skipped_seconds = 0.0
         self.timers: set[Timer] = set()
-        self._held_until: float | None = None  # a skip that is due waits for TTLs until then
+        self._held_until: dict[Hashable, float] = {}  # each skip that is due waits for TTLs until then
         self._skipped_while_frozen: set[tuple[str, str, int]] = set()
         self._skipped_holdings: dict[tuple[str, str, int], tuple[Holding, float]] = {}  # and when
         self.infos: dict[Consumer, dict[str, Any]] = {}
@@ -178,29 +179,29 @@ class Consumers:
                 self.ack_wait = max(self.ack_wait, info["config"].get("priority_timeout", 0) / 1e9)
                 return ", and was pinned to a process that had ended"
             is_due = is_quiet and group["pinned_client_id"] not in self._unpinned
-            if is_due and await self._pass_time(info["config"].get("priority_timeout", 0) / 1e9):
+            timeout = info["config"].get("priority_timeout", 0) / 1e9
+            if is_due and await self._pass_time(group["pinned_client_id"], timeout):
                 self._unpinned.add(group["pinned_client_id"])
                 self._note_skip("pin skipped", consumer=consumer[1])
                 operation = f"CONSUMER.UNPIN.{'.'.join(consumer)}"
                 await request_api(self._owners[consumer], operation, group=group["group"])
         return ""
 
-    async def _pass_time(self, seconds: float, *, may_hold: bool = True) -> bool:
+    async def _pass_time(self, wait: Hashable, seconds: float, *, may_hold: bool = True) -> bool:
         """Return whether a wait of this length may be skipped now, and if so record it and the timers.
 
-        With `may_hold`, it may not until the TTLs that would expire during the wait have expired. A freeze
-        cannot wait for that, and has the length that the user chose.
+        `wait` identifies it from one call to the next. With `may_hold`, it may not be skipped until the TTLs
+        that were running at the first call, and would expire during the wait, have expired.
         """
-        if self._held_until is not None and may_hold and time.monotonic() < self._held_until:
+        if may_hold and time.monotonic() < self._held_until.get(wait, 0.0):
             return False
         timers = await list_timers(self._clients)
         limit = min(self.skipped_seconds + seconds, MAX_REAL_WAIT)
-        short = {timer for timer in timers if timer.subjects is None and 0 < timer.seconds < limit}
-        if short and may_hold and self._held_until is None:
-            self._held_until = time.monotonic() + max(timer.seconds for timer in short) + _EXPIRY_DELAY
+        short = [timer.seconds for timer in timers if timer.subjects is None and 0 < timer.seconds < limit]
+        if short and may_hold and wait not in self._held_until:
+            self._held_until[wait] = time.monotonic() + max(short) + _EXPIRY_DELAY
             return False
-        self._held_until = None
-        self.timers |= timers - short
+        self.timers |= timers
         self.skipped_seconds += seconds
         return True
 
@@ -237,8 +238,11 @@ class Consumers:
                 self.guessed = True
             due.append((key, holding))
         is_frozen = any(tracker.is_frozen(holding.step.label) for _, holding in due)
-        if not (due and await self._pass_time(find_ack_wait(info), may_hold=not is_frozen)):
+        deliveries = frozenset(holding.step.reference for _, holding in due)
+        # A freeze would be over before the TTLs.
+        if not (due and await self._pass_time(deliveries, find_ack_wait(info), may_hold=not is_frozen)):
             return
+        self.skipped_in_freeze |= is_frozen
         for key, holding in due:
             if tracker.holdings.get(key) is not holding:  # it was acknowledged or delivered again meanwhile
                 continue

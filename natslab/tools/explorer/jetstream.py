@@ -11,6 +11,7 @@ from natslab._util.files import load_json
 from natslab.clients.client import Client
 
 _TIMEOUT = 1.0  # seconds
+_NOT_ENABLED = (10039, 10076)  # JetStream, for the account or on the server
 
 
 async def request_api(client: Client, operation: str, **fields: object) -> dict[str, Any]:
@@ -31,4 +32,5 @@ async def list_streams(client: Client) -> list[dict[str, Any]] | None:
     streams: list[dict[str, Any]] = []
     while page := (reply := await request_api(client, "STREAM.LIST", offset=len(streams))).get("streams"):
         streams += page
-    return None if not reply or reply.get("missing") else streams
+    has_failed = reply.get("error", {}).get("err_code") not in (None, *_NOT_ENABLED)
+    return None if not reply or has_failed or reply.get("missing") else streams

@@ -129,6 +129,7 @@ class Outcome:
     points: its protocol points in order; those from index `struck_at` on came after its last fault.
     skipped, guessed: whether an ack wait was skipped, and whether its holder was still alive.
     skipped_seconds, outlived: the length of the skipped waits, and a timer that would have expired in them.
+    skipped_in_freeze: whether one of them was for a frozen program.
     repeat: a phrase on a result that was stored more often than without faults, if that is no failure.
     stalled: whether it failed because the program stopped working.
     finished: the copies that had exited with the code 0 at the end, as a batch job does.
@@ -149,6 +150,7 @@ class Outcome:
     guessed: bool = False
     skipped_seconds: float = 0.0
     outlived: Timer | None = None
+    skipped_in_freeze: bool = False
     repeat: str = ""
     stalled: bool = False
     finished: frozenset[str] = frozenset()

@@ -163,6 +163,7 @@ class _Run:
         """Note in the outcome if one of the streams' timers would have expired during the skipped waits."""
         outcome, lab, timers = self._outcome, self._lab, self._consumers.timers
         outcome.skipped_seconds = self._consumers.skipped_seconds
+        outcome.skipped_in_freeze = self._consumers.skipped_in_freeze
         seconds = outcome.skipped_seconds + time.monotonic() - self._created
         if any(timer.seconds < seconds for timer in timers):
             await lab.catch_up(0.3)
@@ -469,6 +470,7 @@ class _Run:
         is_announced = retry <= FIRST_RETRY or self._baseline is not None
         while True:
             active, worked, has_resumed = tracker.active, tracker.worked, False
+            was_retry_due = self._has_waited_for_retry or self._owes_retry()
             failure, now = await self._driver.check(), time.monotonic()
             if failure is not None:
                 if failure.status != "held":
@@ -481,7 +483,7 @@ class _Run:
                 late = now - (quiet_since if self._baseline or plan.first_retry else first) - retry
                 is_overdue = late > MAX_BUSY or (late > 0 and not self._services.is_computing())
                 # The retry may have come during the check.
-                has_retried = self._has_waited_for_retry and tracker.active != active
+                has_retried = was_retry_due and tracker.active != active
                 if is_overdue and not (tracker.may_retry or has_retried or self._may_retry_late()):
                     has_resumed = await self._has_work_resumed(worked)
                     if not has_resumed:
@@ -497,15 +499,19 @@ class _Run:
             elif failure is None:
                 return
 
+    def _owes_retry(self) -> bool:
+        """Return whether a program has not caught up since a fault, and the plan waits for its retry."""
+        baseline = self._baseline
+        return bool(baseline and self._plan.waits_for_retry and self._tracker.owes_retry(baseline.points))
+
     def _may_retry_late(self) -> bool:
         """Return whether a program that has not caught up since a fault still has time for a slow retry."""
-        tracker, baseline = self._tracker, self._baseline
-        if baseline is None or not self._plan.waits_for_retry or not tracker.owes_retry(baseline.points):
+        if not self._owes_retry():
             return False
         if not self._has_waited_for_retry:
             self._has_waited_for_retry = True
             self._plan.on_progress(f"the result is wrong so far; waiting {self._patience:.0f} s for a retry")
-        return time.time() - tracker.fault_ended < self._patience
+        return time.time() - self._tracker.fault_ended < self._patience
 
     async def _require_listening(self) -> None:
         """Without an invariant, end the run as stalled if a start that never finished has cost messages."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import math
 import time
 from collections import deque
 from collections.abc import Sequence
@@ -38,6 +39,7 @@ from natslab.tools.explorer.tracker import MAX_POINTS
 
 REPEATS = 3
 ATTEMPTS = 6  # of a schedule whose point is not reached
+_THAW_DELAY = 2  # seconds for which a freeze in real time outlasts the ack wait
 _MAX_UNDECIDED = 3  # in a row
 _MAX_FURTHER = 10  # schedules that are tried after a failure that does not always repeat
 
@@ -269,12 +271,19 @@ class _Search:
             f"the {timer.setting} of {timer.stream}{f' ({timer.seconds:g} s)' * bool(timer.seconds)} can "
             f"expire during the {outcome.skipped_seconds:g} s that a redelivery takes"
         )
+        # A freeze that ends before the ack wait would cause no redelivery. A challenge states its own length.
+        pause = math.ceil(outcome.skipped_seconds) + _THAW_DELAY
+        is_too_short = outcome.skipped_in_freeze and plan.settings.pause < pause and not plan.confirm
         if outcome.skipped_seconds > MAX_REAL_WAIT and not plan.confirm:
-            reason = f"{cause}. natslab skipped that wait; to wait for it, add --real-time"
+            flags = "--real-time" + f" --pause {pause}s" * is_too_short
+            reason = f"{cause}. natslab skipped that wait; to wait for it, add {flags}"
             return dataclasses.replace(outcome, status="undecided", reason=reason)
         self._on_progress(f"running it again in real time, because {cause}")
         self._notes.setdefault("real time", f"natslab waited in real time, because {cause}.")
         plan = dataclasses.replace(plan, real_time=True)
+        if is_too_short:
+            self._notes.setdefault("long freeze", f"To outlast the ack wait, a freeze took {pause} s.")
+            plan = dataclasses.replace(plan, settings=dataclasses.replace(plan.settings, pause=pause))
         return self._keep_exits(await run_schedule(plan, schedule, self._baseline))
 
     def _keep_exits(self, outcome: Outcome) -> Outcome:

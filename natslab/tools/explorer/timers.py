@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import re
 import time
@@ -18,6 +19,8 @@ from natslab.tools.explorer.stored import MAX_READ
 
 #: The seconds that natslab waits after all, if skipping them may change the result.
 MAX_REAL_WAIT = 60.0
+_NO_MESSAGE = 10037  # the server's error code
+_ATTEMPTS, _RETRY_DELAY = 3, 0.3  # for a stream that is electing its leader; seconds
 
 
 class Timer(NamedTuple):
@@ -32,11 +35,26 @@ class Timer(NamedTuple):
     subjects: tuple[str, ...] | None = None
 
 
+#: Stands for the timers that could not be read. It counts as due.
+UNKNOWN = Timer(0.0, "timers", "a stream that did not respond")
+
+
 async def list_timers(clients: Sequence[Client]) -> set[Timer]:
-    """Return the timers that are running now in the clients' accounts."""
+    """Return the timers that are running now in the clients' accounts, with UNKNOWN if some are unread."""
+    for attempt in range(_ATTEMPTS):
+        await asyncio.sleep(_RETRY_DELAY * attempt)
+        if UNKNOWN not in (timers := await _read_timers(clients)):
+            break
+    return timers
+
+
+async def _read_timers(clients: Sequence[Client]) -> set[Timer]:
+    """Make one attempt at `list_timers`."""
     timers = set()
     for client in clients:
-        for info in await list_streams(client) or ():
+        if (streams := await list_streams(client)) is None:
+            timers.add(UNKNOWN)
+        for info in streams or ():
             config, name = info["config"], info["config"]["name"]
             window, subjects = config.get("duplicate_window", 0) / 1e9, tuple(config.get("subjects") or ())
             timers.add(Timer(window, "duplicate window", name, subjects))
@@ -51,11 +69,12 @@ async def _list_message_timers(client: Client, stream: str, state: dict[str, Any
     """Return the timers in the headers of a stream's messages. One of unknown length counts as due."""
     if state["messages"] > MAX_READ:
         return {Timer(0.0, "message TTL", stream)}
-    timers, seq = set(), state["first_seq"]
+    timers: set[Timer] = set()
+    seq = state["first_seq"]
     while 0 < seq <= state["last_seq"]:
         reply = await request_api(client, f"STREAM.MSG.GET.{stream}", seq=seq, next_by_subj=">")
         if (message := reply.get("message")) is None:
-            break
+            return timers if reply.get("error", {}).get("err_code") == _NO_MESSAGE else {*timers, UNKNOWN}
         headers = base64.b64decode(message.get("hdrs", "")).decode(errors="replace")
         if (ttl := re.search(r"\nNats-TTL: *(\S+)", headers)) and ttl[1].lower() not in ("never", "0"):
             seconds = parse_duration(ttl[1] + "s" * ttl[1].isdigit())

@@ -1,9 +1,14 @@
 """natslab's shortcuts and its patience do not change a verdict."""
 
+import asyncio
+
 import pytest
 
 from natslab.loop import run
+from natslab.servers.programs.messages import Step
+from natslab.tools.explorer.consumers import Consumers
 from natslab.tools.explorer.timers import find_outlived, list_timers
+from natslab.tools.explorer.tracker import Tracker
 from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.slow
@@ -41,7 +46,15 @@ def test_an_ack_wait_beyond_the_duplicate_window_is_not_skipped(explore, ack_wai
     assert verdict != "undecided" or mentions(result.finding.reason, "INVOICES", window, ack_wait)
 
 
-def test_a_ttl_expires_before_an_ack_wait_is_skipped(explore):
+@pytest.mark.parametrize(
+    ("schedule", "settings", "verdict"),
+    [
+        ("kill before ack 1", "", "broken"),
+        ("freeze answer invoices 1", "COPIES, CONSUMER = 2, {'ack_wait': 6}", "broken"),
+        ("freeze answer invoices 1", "COPIES, CONSUMER = 2, {'ack_wait': 100}", "undecided"),
+    ],
+)
+def test_a_ttl_expires_before_a_redelivery(explore, schedule, settings, verdict):
     program = BILLS.replace('await js.publish("invoices"', 'await bill(js, "invoices"').replace(
         "js = nc.jetstream()",
         """js = nc.jetstream()
@@ -58,8 +71,45 @@ async def setup(nc, folder):
     await create_streams(nc, folder)
     await nc.jetstream().create_key_value(bucket="SEEN", ttl=4)
 """
-    result = explore(program, INVOICES + bucket, only="kill before ack 1")
-    assert result.verdict == "broken" and result.finding.skipped, result.report()
+    result = explore(program, INVOICES + bucket + settings, only=schedule)
+    assert result.verdict == verdict, result.report()
+    assert settings or result.finding.skipped
+    assert verdict != "undecided" or mentions(result.finding.reason, "KV_SEEN", "--pause")
+
+
+def test_the_timers_of_a_silent_server_count_as_due(nats_lab):
+    client = nats_lab.run_coroutine(nats_lab.client("setup"))
+    nats_lab.server("n1").freeze()
+    timers = run(list_timers([client]))
+    nats_lab.server("n1").thaw()
+    assert find_outlived(timers, 1, set())
+
+
+def test_each_skipped_wait_waits_for_its_own_ttls(nats_lab):
+    async def skip_second_job():
+        js, tracker = (client := await nats_lab.client("worker")).jetstream(), Tracker()
+        await js.add_stream(name="JOBS")
+        await js.add_stream(name="SEEN", max_age=1, duplicate_window=1)
+        jobs = await js.pull_subscribe("JOBS", "w")
+        consumers = Consumers([client], tracker, skip=True, guess=False, handling=0)
+        for number in 1, 2:
+            await js.publish("JOBS")
+            (msg,) = await jobs.fetch(1)
+            await js.publish("SEEN")
+            tracker.add(Step(0, "worker", number, "delivery", "JOBS", number, msg.reply))
+            tracker.add(Step(0, "worker", number, "disconnect"))
+            await consumers.describe_work()
+            assert not consumers.skipped
+            if number == 1:
+                await msg.ack_sync()  # which makes the first wait unnecessary
+                await asyncio.sleep(1.6)  # it would be over by now
+        async with asyncio.timeout(10):
+            while not consumers.skipped:
+                await consumers.describe_work()
+                await asyncio.sleep(0.05)
+        return (await js.stream_info("SEEN")).state.messages
+
+    assert nats_lab.run_coroutine(skip_second_job()) == 0
 
 
 def test_ages_and_ttls_count_but_an_unused_duplicate_window_does_not(nats_lab):
