@@ -16,7 +16,6 @@ EXEMPT = {
     "natslab.course.authoring.masks",  # creates that file
     "natslab.course.authoring.nbval_plugin",  # copies into the temporary folder of a notebook test
     "natslab.tools.explorer.project_copy",  # copies into the temporary folder of a run
-    "natslab.tools.explorer.workspace",  # copies into the temporary folder of a run
     "natslab.course.fence.preload.sitecustomize",  # appends to a log in the lab's temporary folder
     "natslab.course.rewind.lesson_files",  # exclusive creation, so that a backup never replaces a file
     "natslab.servers.process.supervisor_child",  # exclusive creation

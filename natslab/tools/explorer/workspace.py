@@ -6,22 +6,26 @@ import contextlib
 import dataclasses
 import os
 import re
-import shutil
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
 
-from natslab._system.files import EXECUTABLE_SUFFIX, link_folder
-from natslab._system.temp_folders import MARKER
+from natslab._system.files import EXECUTABLE_SUFFIX
 from natslab._util.files import MB
 from natslab._util.text import join_names
 from natslab.errors import CommandError
 from natslab.servers.programs.launch import Launch
 from natslab.tools.explorer.includes import find_includes
-from natslab.tools.explorer.project_copy import PACKAGES, ProjectCopy, find_root
-
-MAX_SIZE, MAX_FILES = 1024 * MB, 20_000  # for one argument
+from natslab.tools.explorer.project_copy import (
+    ENVIRONMENT_MARKERS,
+    PACKAGES,
+    SHARED_LIMIT,
+    TreeCopy,
+    find_root,
+    is_shared,
+    link_if_missing,
+)
 
 SCRIPT_SUFFIXES = (
     ".py", ".pyz", ".js", ".mjs", ".cjs", ".ts", ".mts", ".cts", ".go", ".rb", ".sh", ".php", ".pl", ".exs",
@@ -34,24 +38,30 @@ _SWITCHES = re.compile(r"-[uBOIEsSexv]+|--.+=.*|-X.+|-jar|run")  # between an in
 _PRELOAD_FLAGS = ("-r", "--require", "--import", "--loader", "-cp", "-classpath")
 _OPTION = re.compile(r"-[\w.-]+=")
 _STATE_SUFFIXES = (".db", ".sqlite", ".sqlite3", ".log")  # every run begins without these
+_SOCKET_SUFFIXES = (".sock", ".socket")  # the workload must find these
 _SQLITE_JOURNALS = ("-wal", "-journal")
 _COMPILED_SUFFIXES = (".go", ".java", ".jar", ".dll")  # such code does not know where its source is
 _BUILD_FILE = re.compile(r"Cargo\.toml|pom\.xml|.+\.csproj")  # its tool finds the sources beside it
 _MODULE = re.compile(r"([A-Za-z_]\w*)[\w.]*(?::\w+)?")  # as in `python -m shop.worker` or `uvicorn main:app`
 _IN_PLACE = "To let it use and change your own files instead, pass --cwd to explore."
 
-_Use = Literal["code", "likely code", "copied", "omitted"]
+_Use = Literal["code", "likely code", "copied", "omitted", "new"]
 _NOTES = {
     "likely code": "{} is taken to be the program's code, not its data.",
     "copied": "Each run gets its own copy of {}, unless the scenario creates it.",
     "omitted": "Each run starts without your {}, unless the scenario creates it.",
-    "linked": "{} is too large to copy, so the program can change it through its script's path.",
+    "new": "Each run gets a temporary path in place of {}. To use that path itself, pass --cwd to explore.",
+    "oversized": "{} is too large to copy, so the program cannot open it. If it must, pass --cwd to explore.",
+    "shared": (
+        "{} is not a project's folder, so each run gets no hidden files from it, and at most "
+        f"{SHARED_LIMIT.size // MB} MB of the others. If the program needs more, give it its own folder."
+    ),
 }
 
 
 @dataclasses.dataclass(frozen=True)
 class _Argument:
-    """A command's argument at `index`, which is `option` followed by the `path` of an existing file."""
+    """A command's argument at `index`, which is `option` followed by the `path` of a file or folder."""
 
     index: int
     option: str
@@ -67,8 +77,10 @@ def describe_files(launch: Launch) -> list[str]:
         for arg in _classify(launch)
         if arg.use in _NOTES
     ]
-    oversized = (folder for copy in _plan_copies(launch) for folder in copy.oversized)
-    notes += [_NOTES["linked"].format(folder) for folder in oversized]
+    for copy in _plan_copies(launch):
+        is_incomplete = bool(copy.oversized) or any(copy.root.glob(".*"))
+        notes += [_NOTES["shared"].format(copy.root)] if is_incomplete and is_shared(copy.root) else []
+        notes += [_NOTES["oversized"].format(path) for path in copy.oversized if not is_shared(path.parent)]
     return list(dict.fromkeys(map(launch.secrets.mask_names, notes)))
 
 
@@ -80,7 +92,9 @@ def isolate(launch: Launch, folder: Path) -> Launch:
     """
     argv, arguments = list(launch.argv), list(_classify(launch))
     places = {arg: _choose_place(arg.path) for arg in arguments}
-    created = {place for place in places.values() if place != "." and os.path.lexists(folder / place)}
+    # Only another program's copy can be at a place that has been renamed.
+    own_places = {place for arg, place in places.items() if Path(place) == Path(arg.path) and place != "."}
+    created = {place for place in own_places if os.path.lexists(folder / place)}
     projects = _copy_projects(launch, folder.with_name(f"{folder.name}-code"))
 
     def relocate(path: Path) -> Path:
@@ -105,10 +119,12 @@ def isolate(launch: Launch, folder: Path) -> Launch:
         elif ".." in Path(arg.path).parts:
             argv[arg.index] = arg.option + place
         try:
-            _make_parents(folder, place)
+            # The program finds as many of a new path's folders as really exist.
+            missing = [parent for parent in source.parents if not os.path.isdir(parent)]
+            _make_parents(folder, _choose_place(str(missing[-1])) if missing else place)
             if arg.use == "copied":
                 _copy(source, folder / place)
-                _link_packages(launch.cwd / PACKAGES, folder.parent / PACKAGES)
+                link_if_missing(launch.cwd / PACKAGES, folder.parent / PACKAGES)
             for path in arg.includes:
                 _make_parents(folder, _choose_place(path))
                 _copy(launch.cwd / path, folder / _choose_place(path))
@@ -126,9 +142,25 @@ def _list_scripts(launch: Launch) -> list[tuple[int, str, str]]:
     """Return the index, the option and the path of each argument that is the user's interpreted code."""
     named = [(a.index, a.option, a.path) for a in _classify(launch) if a.use in ("code", "likely code")]
     program = Path(launch.argv[0])
-    if program.is_relative_to(launch.cwd) and program.parent.name not in ("bin", ".bin", "Scripts"):
-        named.append((0, "", str(program.relative_to(launch.cwd))))
-    return [] if program.stem == "go" else [each for each in named if _is_script(launch.cwd / each[2])]
+    if program.is_absolute():
+        path = program.relative_to(launch.cwd) if program.is_relative_to(launch.cwd) else program
+        named.append((0, "", str(path)))
+    scripts = (each for each in named if not _is_installed(launch.cwd / each[2], launch))
+    return [] if program.stem == "go" else [each for each in scripts if _is_script(launch.cwd / each[2])]
+
+
+def _is_installed(path: Path, launch: Launch) -> bool:
+    """Return whether code belongs to a package or an environment, or is on PATH and outside the project."""
+    real = path.resolve()
+    if {PACKAGES, "site-packages"} & {*real.parts} or any(
+        os.path.exists(path.parent.parent / marker) for marker in ENVIRONMENT_MARKERS
+    ):
+        return True
+    cwd = launch.cwd.resolve()
+    if real.parent == cwd or (real.is_relative_to(cwd) and not is_shared(cwd)):
+        return False
+    on_path = {Path(folder).resolve() for folder in os.get_exec_path(launch.env) if os.path.isabs(folder)}
+    return not on_path.isdisjoint((real.parent, path.parent.resolve()))
 
 
 def _is_script(path: Path) -> bool:
@@ -137,19 +169,16 @@ def _is_script(path: Path) -> bool:
         return False
     if _BUILD_FILE.fullmatch(path.name):
         return False
-    if {PACKAGES, "site-packages"} & {*path.resolve().parts} or os.path.exists(
-        path.parent.parent / "pyvenv.cfg"
-    ):
-        return False  # an installed tool
     with contextlib.suppress(OSError), path.open("rb") as file:
         return b"\0" not in file.read(512)
     return path.is_dir()
 
 
-def _plan_copies(launch: Launch) -> list[ProjectCopy]:
+def _plan_copies(launch: Launch) -> list[TreeCopy]:
     """Return a copy of each project that has one of the program's scripts or modules."""
-    code = [Path(path) for _, _, path in _list_scripts(launch)]
-    modules = (match[1] for word in launch.argv[1:] if not code and (match := _MODULE.fullmatch(word)))
+    named = _list_scripts(launch)
+    code, has_script = [Path(path) for _, _, path in named], any(index for index, _, _ in named)
+    modules = (match[1] for word in launch.argv[1:] if not has_script and (match := _MODULE.fullmatch(word)))
     files = [Path(path) for name in modules for path in (f"{name}.py", name)]
     code += [
         p for p in files if (launch.cwd / p).exists() and (p.suffix or any((launch.cwd / p).glob("*.py")))
@@ -157,7 +186,7 @@ def _plan_copies(launch: Launch) -> list[ProjectCopy]:
     scripts: dict[Path, list[Path]] = {}
     for path in code:
         scripts.setdefault(find_root(path, launch.cwd), []).append((launch.cwd / path).resolve())
-    return [ProjectCopy.plan(root, paths) for root, paths in scripts.items()]
+    return [TreeCopy.plan_project(root, paths) for root, paths in scripts.items()]
 
 
 def _copy_projects(launch: Launch, parent: Path) -> dict[Path, Path]:
@@ -168,12 +197,13 @@ def _copy_projects(launch: Launch, parent: Path) -> dict[Path, Path]:
             parent / f"{zlib.crc32(os.fsencode(copy.root)):x}" / (copy.root.name or "root")
         )
         try:
-            if copy.size > MAX_SIZE or len(copy.files) > MAX_FILES:
-                raise OSError(f"it has more than {MAX_SIZE // MB:,} MB or {MAX_FILES:,} files")
+            copy.check_size()
             parent.mkdir(exist_ok=True)
             if not target.exists():  # another of the run's programs may have made it
                 target.parent.mkdir(exist_ok=True)
                 copy.write(target)
+                for above in copy.root.parents:  # the nearest wins
+                    link_if_missing(above / PACKAGES, target.parent / PACKAGES)
         except OSError as e:
             raise CommandError(
                 f"The program's folder {copy.root} cannot be copied for each run: {e.strerror or e}.",
@@ -195,7 +225,7 @@ def _choose_place(path: str) -> str:
 
 
 def _classify(launch: Launch) -> Iterator[_Argument]:
-    """Yield the arguments that name existing files or folders, with their use."""
+    """Yield the arguments that name existing files or folders, or new absolute paths, with their use."""
     expects_script = has_script = is_wrapped = False
     for index, word in enumerate(launch.argv):
         option = match[0] if (match := _OPTION.match(word)) else ""
@@ -228,7 +258,20 @@ def _classify(launch: Launch) -> Iterator[_Argument]:
                 use = "copied"
             includes = find_includes(launch.cwd, path) if use == "copied" else ()
             yield _Argument(index, option, path, use, tuple(includes))
+        elif index and (is_switch or not expects_script) and _is_new_path(path):
+            yield _Argument(index, option, path, "new")
         expects_script = is_interpreter or is_switch
+
+
+def _is_new_path(word: str) -> bool:
+    """Return whether a word is the absolute path of a file or folder that the program may create."""
+    path = Path(word)
+    if not path.is_absolute() or os.path.exists(path) or path.suffix in _SOCKET_SUFFIXES or "*" in word:
+        return False
+    if os.path.exists(word.split(os.pathsep)[0]) or os.path.isfile(word.split()[0]):
+        return False  # a list of paths, or a shell command
+    # Unless its first folder exists, it looks like the path of a URL, such as /api/orders.
+    return bool(path.drive) or os.path.isdir(Path(*path.parts[:2])) or path.suffix in _STATE_SUFFIXES
 
 
 def _is_code(path: Path) -> bool:
@@ -241,35 +284,9 @@ def _is_code(path: Path) -> bool:
 
 def _copy(source: Path, target: Path) -> None:
     """Copy a file or folder, and what its links lead to, without replacing anything. Raises OSError."""
-    pairs, size = [], 0
-    for suffix in ("", *_SQLITE_JOURNALS) if source.is_file() else ("",):
-        for original, copy in _walk(Path(f"{source}{suffix}"), Path(f"{target}{suffix}"), ()):
-            pairs.append((original, copy))
-            size += original.stat().st_size
-            if size > MAX_SIZE or len(pairs) > MAX_FILES:
-                raise OSError(f"it has more than {MAX_SIZE // MB:,} MB or {MAX_FILES:,} files")
-    for original, copy in pairs:
-        if original.name == PACKAGES:
-            _link_packages(original, copy)
-        elif original.is_dir():
-            copy.mkdir(exist_ok=True)
-        elif not os.path.lexists(copy):
-            shutil.copy2(original, copy)
-
-
-def _walk(source: Path, target: Path, ancestors: tuple[Path, ...]) -> Iterator[tuple[Path, Path]]:
-    """Yield each file and folder with its copy's path, except for Git's, virtual environments and labs'."""
-    if source.is_file() or source.name == PACKAGES:
-        yield source, target
-    elif source.is_dir() and (real := source.resolve()) not in ancestors:
-        names = os.listdir(source)
-        if not ancestors or (source.name != ".git" and {"pyvenv.cfg", MARKER}.isdisjoint(names)):
-            yield source, target
-            for name in names:
-                yield from _walk(source / name, target / name, (*ancestors, real))
-
-
-def _link_packages(packages: Path, link: Path) -> None:
-    """Let copied JavaScript find the installed packages, which are too many to copy."""
-    if packages.is_dir() and not os.path.lexists(link):
-        link_folder(packages, link)
+    copy = TreeCopy.plan_data(source)
+    copy.check_size()
+    copy.write(target)
+    for suffix in _SQLITE_JOURNALS:
+        if source.is_file() and os.path.isfile(journal := Path(f"{source}{suffix}")):
+            _copy(journal, Path(f"{target}{suffix}"))

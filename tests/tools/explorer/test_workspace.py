@@ -131,7 +131,7 @@ def test_open_database_is_copied_with_its_journal(project, folder):
 
 
 def test_too_much_data_is_refused_before_it_is_copied(project, folder):
-    os.truncate("data/seen.json", workspace.MAX_SIZE + 1)
+    os.truncate("data/seen.json", project_copy.REQUIRED_LIMIT.size + 1)
     with pytest.raises(CommandError, match="data/"):
         workspace.isolate(launch("python worker.py data/"), folder)
     assert not os.listdir(folder)
@@ -164,11 +164,71 @@ def test_a_script_inside_a_cache_folder_is_copied(project, folder):
     assert script.read_text() == "mine" and project not in script.resolve().parents
 
 
-def test_a_folder_that_is_too_large_to_copy_is_named(project, folder):
-    os.truncate("data/seen.json", project_copy.MAX_SIZE + 1)
+def test_a_folder_that_is_too_large_to_copy_is_named_and_cannot_be_opened(project, folder):
+    os.truncate("data/seen.json", project_copy.OPTIONAL_LIMIT.size + 1)
     root = Path(workspace.isolate(launch("python worker.py"), folder).argv[1]).parent
-    assert [(root / name).resolve() == project / name for name in ("data", "worker")] == [True, False]
+    with pytest.raises(FileExistsError):
+        (root / "data").mkdir(exist_ok=True)
+    with pytest.raises((NotADirectoryError, FileNotFoundError)):
+        (root / "data" / "seen.json").write_text("changed")
+    assert (root / "worker" / "__main__.py").read_text() == "mine" and not (root / ".git").exists()
     assert str(project / "data") in workspace.describe_files(launch("python worker.py"))[0]
+
+
+@pytest.mark.parametrize(
+    ("name", "is_on_path", "is_copied"),
+    [
+        ("bin/serve", False, True),
+        ("bin/serve", True, True),
+        ("../other/bin/serve", False, True),
+        ("../other/bin/serve", True, False),
+        ("env/bin/serve", False, False),
+    ],
+)
+def test_an_executable_script_is_copied_unless_it_is_installed(project, folder, name, is_on_path, is_copied):
+    (script := (project / name).resolve()).parent.mkdir(parents=True, exist_ok=True)
+    script.write_text("#!/bin/sh")
+    (script.parent.parent / "ledger").write_text("mine")
+    env = {"PATH": str(script.parent) * is_on_path}
+    started = Path(workspace.isolate(Launch([str(script)], project, env), folder).argv[0])
+    assert (started.resolve() != script) == is_copied
+    assert started.read_text() == "#!/bin/sh" and (started.parent.parent / "ledger").read_text() == "mine"
+
+
+@pytest.mark.parametrize("name", ["new.db", "data/new", "new/deeper/out.csv", "ledger"])
+def test_programs_share_a_temporary_path_in_place_of_an_absolute_one(project, folder, name):
+    original, paths = launch(f"python worker.py --out={project / name}"), []
+    has_parent = (project / name).parent.exists()
+    for _ in range(2):
+        paths.append(path := Path(workspace.isolate(original, folder).argv[2].removeprefix("--out=")))
+        assert path.is_relative_to(folder) and path.parent.exists() == (has_parent or len(paths) > 1)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("a") as file:
+            file.write("+")
+    assert paths[0].read_text().endswith("++")
+    assert str(project / name) in workspace.describe_files(original)[0]
+
+
+@pytest.mark.parametrize(
+    "word", ["/api/orders", os.devnull, "{0}/app.sock", "{0}/data/*", "{0}/tool --now", "{0}/data{1}{0}/env"]
+)
+def test_a_word_that_only_resembles_a_new_file_is_kept(project, folder, word):
+    argv = ["python", "worker.py", word.format(project, os.pathsep)]
+    assert workspace.isolate(Launch(argv, project, {}), folder).argv[2] == argv[2]
+
+
+def test_little_of_the_home_folder_is_copied(project, folder, monkeypatch):
+    for variable in "HOME", "USERPROFILE":
+        monkeypatch.setenv(variable, str(project))
+    Path(".ssh").mkdir()
+    for name in ".ssh/id_ed25519", ".netrc", "data/.env", "film.mp4":
+        Path(name).write_text("private")
+    os.truncate("film.mp4", project_copy.SHARED_LIMIT.size + 1)
+    original = launch("python worker.py")
+    root = Path(workspace.isolate(original, folder).argv[1]).parent
+    assert not [*root.rglob(".*")] and not (root / "film.mp4").is_file()
+    assert all((root / name).read_text() == "mine" for name in ("worker.py", "state.py", "data/seen.json"))
+    assert str(project) in workspace.describe_files(original)[0]
 
 
 APPENDS = source(
