@@ -92,6 +92,21 @@ def test_streams_and_quotas_are_per_account(up: str) -> None:
     go("%natslab account rm SMALL")
 
 
+@pytest.mark.parametrize("up", ["up", "up --servers 3 --auth jwt"])
+def test_an_account_keeps_its_streams_on_a_server_that_is_down(up: str) -> None:
+    lab = tenants(up)
+    go("stream add ORDERS --subjects orders --defaults --user ann")
+    (server,) = (name for name in lab.servers if lab.server(name).streams())
+    go("pub orders x -J --user ann")
+    refused("%natslab account add SHOP --no-jetstream", NatslabError, "SHOP", "ORDERS")
+    go(f"%natslab kill {server}")
+    refused("%natslab account rm SHOP", NatslabError, "SHOP", "ORDERS", server)
+    go("%natslab account rm BILLING")
+    go(f"%natslab restart {server}")
+    until(lambda: [stream["state"]["messages"] for stream in lab.server(server).streams()] == [1])
+    assert "SHOP" in lab.fleet.accounts.tenants
+
+
 @pytest.mark.soak
 def test_account_add_works_right_after_startup() -> None:
     for _ in range(50):

@@ -90,6 +90,30 @@ def test_adding_and_removing_servers_keeps_stream_data(
         run(fleet.stop())
 
 
+def test_a_server_that_cannot_report_its_only_replica_is_not_removed() -> None:
+    fleet = run(Fleet.start(cluster(3)))
+
+    async def fill() -> None:
+        await fleet.wait_ready()
+        async with jetstream(fleet) as js:
+            await js.add_stream(name="KEPT", num_replicas=3)
+            await js.add_stream(name="ALONE")
+
+    try:
+        run(fill())
+        holder = next(server for name, server in fleet.servers.items() if _has(fleet, name, "ALONE"))
+        run(holder.freeze())
+        with pytest.raises(LabError, match="frozen"):
+            run(fleet.remove(holder.name))
+        run(holder.kill())
+        with pytest.raises(LabError, match="only replica of ALONE,"):
+            run(fleet.remove(holder.name))
+        run(holder.start())
+        assert len(fleet.servers) == 3 and ("A", "ALONE") in fleet.read_stored_streams(holder.name)
+    finally:
+        run(fleet.stop())
+
+
 def _has(fleet: Fleet, name: str, stream: str) -> bool:
     said = run(fleet.query(name, "jsz", accounts=True, streams=True))
     return any(

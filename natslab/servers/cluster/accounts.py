@@ -76,7 +76,10 @@ class Accounts:
         return self.users[name]
 
     async def add(self, name: str, *, jetstream: bool = True, **limits: int) -> None:
-        """Add an account. An existing one gets these limits and keeps its users, exports and imports."""
+        """Add an account. An existing one gets these limits and keeps its users, exports and imports.
+
+        Raises LabError if that would take JetStream from an account that has streams.
+        """
         tenancy.check_name(name, "account")
         for limit, value in limits.items():
             if limit not in vars(Limits()):
@@ -88,6 +91,8 @@ class Accounts:
                 )
         async with self._transaction() as accounts:
             _require_editable(accounts.get(name))
+            if name in accounts and accounts[name].jetstream and not jetstream:
+                await self._require_no_streams(name, "lose JetStream")
             accounts[name] = replace(
                 accounts.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits)
             )
@@ -98,13 +103,7 @@ class Accounts:
         tenancy.check_name(name, "account")
         async with self._transaction() as accounts:
             del accounts[self._get_editable(name).name]
-            if streams := await self._list_streams(name):
-                raise LabError(
-                    f"The account {name} cannot be removed because it still has streams: "
-                    f"{join_names(streams)}.",
-                    "Delete the streams first, as a user of that account. For example, run: %js stream rm "
-                    f"{quoted(streams[0])} -f --user NAME",
-                )
+            await self._require_no_streams(name, "be removed")
             for account in list(accounts.values()):
                 # Drop exports to this account alone: with an empty `to` they would become public.
                 kept = [export for export in account.exports if export.to != (name,)]
@@ -258,12 +257,25 @@ class Accounts:
         """Return a user's credentials as `nats.connect` options. Raises LabError for an unknown user."""
         return self.credentials.logins[self.user(name)[1].name]
 
-    async def _list_streams(self, name: str) -> list[str]:
-        """Return the sorted names of an account's streams, as reported by the running servers."""
+    async def _require_no_streams(self, name: str, action: str) -> None:
+        """Raise LabError, saying that the account cannot `action`, if it has a stream on any server."""
         # Filter here: given an account without JetStream, a server lists the streams of all accounts
         # (measured).
         reports = [await self._fleet.query_streams(s.name) for s in rollout.running_servers(self._fleet)]
-        return sorted({stream.name for streams in reports for stream in streams if stream.account == name})
+        streams = {stream.name for report in reports for stream in report if stream.account == name}
+        hint = "Delete the streams first"
+        for server in self._fleet.servers.values():
+            stored = self._fleet.read_stored_streams(server.name) if server.state != "up" else ()
+            if unreported := {stream for account, stream in stored if account == name} - streams:
+                streams |= unreported
+                hint = f"Restart {server.name}, and then delete the streams"
+        if streams:
+            raise LabError(
+                f"The account {name} cannot {action} because it still has streams: "
+                f"{join_names(sorted(streams))}.",
+                f"{hint}, as a user of that account. For example, run: %js stream rm "
+                f"{quoted(min(streams))} -f --user NAME",
+            )
 
     def _get_tenant(self, name: str) -> Account:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""

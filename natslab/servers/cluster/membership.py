@@ -106,11 +106,17 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
             f"{name} cannot be removed because it is the last server in cluster {cluster}.",
             "To stop the lab, run %natslab down.",
         )
+    if server.state == "frozen" and not force:
+        raise LabError(
+            f"{name} is frozen, so natslab cannot tell whether it holds the only replica of a stream.",
+            f"Run `%natslab thaw {name}` first, or use --force.",
+        )
     lost, degraded = await _find_affected_streams(fleet, name)
     if lost and not force:
+        first = f"Restart {name} and add" if server.state == "down" else "Add"
         raise LabError(
             f"{name} holds the only replica of {join_names(lost)}, so removing it would lose data.",
-            "Add replicas first, or use --force.",
+            f"{first} replicas first, or use --force.",
         )
     if cluster:
         await _leave_meta_group(fleet, server)
@@ -179,7 +185,13 @@ async def _find_affected_streams(fleet: ServerGroup, name: str) -> tuple[list[st
     # All replicas of a stream are in one cluster.
     members = fleet.topology.clusters.get(fleet.topology.cluster_of(name), ())
     remaining = len(filter_running(fleet, [member for member in members if member != name]))
-    for member, stream in await _query_replicas(fleet):
+    replicas = await _query_replicas(fleet)
+    if fleet.server(name).state == "down":  # it reports nothing, but its files show its streams
+        unshared = fleet.read_stored_streams(name)
+        unshared -= {(stream.account, stream.name) for member, stream in replicas if member in members}
+        unshared = unshared.difference(*(fleet.read_stored_streams(m) for m in members if m != name))
+        lost.update(stream for _, stream in unshared)
+    for member, stream in replicas:
         if member != name and name not in stream.cluster.members:
             continue
         if not stream.replicated and name in (member, stream.cluster.leader):

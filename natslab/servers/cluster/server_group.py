@@ -29,6 +29,7 @@ from natslab.servers.process.supervisor import Supervisor
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import ProxyProcess
 from natslab.servers.proxy.wires import LinkEnd, Wiring
+from natslab.servers.store import contents
 
 
 class ServerGroup(abc.ABC):
@@ -87,6 +88,12 @@ class ServerGroup(abc.ABC):
         """
         jsz = decode(Jsz, await self.query(server, "jsz", accounts=True, streams=True, **options))
         return list(jsz.iter_streams(clustered=bool(self.topology.cluster_of(server))))
+
+    def read_stored_streams(self, server: str) -> set[tuple[str, str]]:
+        """Return (account, name) for each file stream in a server's folder. The server need not run."""
+        data = contents.read_data(self.server(server).config.store / contents.DATA_FOLDER)
+        streams = data.streams if data else ()
+        return {(self.names.to_name(contents.owner_of(folder)), folder.name) for folder in streams}
 
     async def query_meta(self, server: str) -> MetaClusterInfo:
         """Return a server's report of its meta group, which is empty if it has none or does not reply."""
