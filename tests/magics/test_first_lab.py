@@ -117,6 +117,17 @@ def test_up_replaces_that_server_and_names_what_it_drops(run):
         run("%natslab up --max-payload 1k")
 
 
+def test_asking_for_a_store_does_not_delete_the_streams(run, tmp_path):
+    run("%js stream add ORDERS --subjects o --defaults\n%nats pub o x -J")
+    with contextlib.chdir(tmp_path):
+        with pytest.raises(NatslabError, match="ORDERS"):
+            run("%natslab up --store data")
+        assert natslab.current().run("stream info ORDERS").state.messages == 1
+        assert not (tmp_path / "data").exists()
+        run("%js stream rm ORDERS -f\n%natslab up --store data")
+    assert (tmp_path / "data" / "n1").is_dir()
+
+
 def test_replicas_that_it_cannot_hold_lead_to_a_cluster(run):
     with pytest.raises(natslab.JetStreamError, match="--servers 3"):
         run("%js stream add A --subjects a --replicas 3 --defaults")

@@ -54,6 +54,7 @@ def start_replacing(context: Context, start: Callable[[], Lab], doubt: CommandEr
     """Return the lab from `start`. An implicit lab with other options is then stopped, with a warning.
 
     `doubt` says how the command may be a slip. It is raised, with nothing changed, if work would be lost.
+    CommandError is also raised if the command has --store, which asks to keep streams, and would drop some.
     """
     session, implicit = context.session, context.session.lab
     has_options = context.path != "natslab up" or context.explicit - {"name", "quiet"}
@@ -65,6 +66,13 @@ def start_replacing(context: Context, start: Callable[[], Lab], doubt: CommandEr
     assert implicit is not None
     if doubt and _list_contents(implicit):
         raise CommandError(f"{doubt.what} The running lab was kept.", doubt.hint)
+    if "store" in context.explicit and (streams := _list_streams(implicit)):
+        raise CommandError(
+            f"--store starts new servers, so it would delete {join_names(streams[:_MAX_NAMED])} instead of "
+            "keeping what is stored. The running lab was kept.",
+            "Save the streams with `%nats account backup FOLDER` if you need them. Then run `%natslab down`, "
+            "and repeat this command.",
+        )
     session.lab = None  # it keeps running, in case the new one does not start
     try:
         lab = start()
@@ -81,13 +89,17 @@ def start_replacing(context: Context, start: Callable[[], Lab], doubt: CommandEr
 
 def _list_contents(lab: Lab) -> list[str]:
     """Return a phrase for each stream and program of a lab with one server, and for its jobs."""
+    jobs = [pluralize(len(lab.jobs), "background job")] if lab.jobs else []
+    return [*_list_streams(lab), *jobs, *(f"the program {each.label}" for each in lab.programs.values())]
+
+
+def _list_streams(lab: Lab) -> list[str]:
+    """Return a phrase for each stream of a lab with one server, sorted."""
     (server,) = (lab.server(name) for name in lab.servers)
     try:
-        stored = [_describe_stream(each["name"], each["state"]["messages"]) for each in server.streams()]
+        return sorted(_describe_stream(each["name"], each["state"]["messages"]) for each in server.streams())
     except NatslabError:  # it is down or frozen
-        stored = ["whatever it stored"]
-    jobs = [pluralize(len(lab.jobs), "background job")] if lab.jobs else []
-    return [*sorted(stored), *jobs, *(f"the program {each.label}" for each in lab.programs.values())]
+        return ["whatever it stored"]
 
 
 def _describe_stream(name: str, messages: int) -> str:

@@ -124,7 +124,8 @@ def up(
 ) -> Result:
     """Start a lab of real NATS servers for this notebook.
 
-    It replaces a server that started by itself for an earlier command, if other options are given.
+    It replaces a server that started by itself for an earlier command, if other options are given. With
+    --store, it does so only if that server has no streams.
 
     With --from, the lab keeps the server names, accounts, users, limits and topology of your files, and lists
     what it changes. It listens only on 127.0.0.1, connects to no address in the files, and leaves their
@@ -387,7 +388,10 @@ def _lab_json(lab: Lab) -> dict[str, Any]:
 
 @NATSLAB.verb("down", example="%natslab down", records="")
 def down(context: Context) -> Text:
-    """Stop the servers and delete their data. The lab's views keep showing the recorded events."""
+    """Stop the servers, and delete their data unless the lab was started with --store.
+
+    The lab's views keep showing the recorded events.
+    """
     lab = context.session.lab
     if lab is None:
         return Text("There is no lab to stop.")
