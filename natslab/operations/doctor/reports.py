@@ -235,6 +235,7 @@ class PollResult:
     services_polled: bool = False
     consumers_hidden: bool = False  # the credentials may not list all consumers
     connections_hidden: bool = False  # some open connections are not in `connections`
+    connections_cut: bool = False  # a server's permitted list of them is truncated or missing
     closed_listed: bool = False
     answered: dict[str, float] = field(default_factory=dict)  # inboxes that had a message -> when last seen
     sample: Sample | None = None

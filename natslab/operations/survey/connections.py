@@ -134,7 +134,7 @@ async def collect_connections(
 
     Entries are linked to `last`, and natslab's own are skipped. Also fills `connz_times`, `seen`, `names`,
     `answered` and `queue_readings`. If the list is truncated or servers are missing, adds a gap and sets
-    `connections_hidden`.
+    `connections_hidden` and, unless they are behind a leafnode, `connections_cut`.
     """
     replies = await request_connz(
         observer, pager, poll, {"subscriptions_detail": True, "limit": MAX_CONNECTIONS}
@@ -151,6 +151,7 @@ async def collect_connections(
     if 0 < len(replies) < min_server_count(observer) and not observer.system:
         # After a reload, only one server replies to an account (2.10 to 2.15).
         gaps.append(f"Only {join_names(sorted(map(server_of, replies)))} reported connections.")
+    poll.connections_cut = bool(gaps)
     if not observer.system:  # the system account often does not span such a connection
         gaps += describe_silent_links(replies)
     poll.gaps += gaps

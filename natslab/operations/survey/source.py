@@ -185,7 +185,8 @@ class Survey:
         Polls before and after. Raises NatslabError if the subscribers are not fully known or sampling fails.
         """
         overview = await self.poll()
-        if not overview.complete or any(gap.startswith("No streams: this user") for gap in overview.gaps):
+        is_complete = overview.complete or (self._current.complete and self._current.connections_cut)
+        if not is_complete or any(gap.startswith("No streams: this user") for gap in overview.gaps):
             raise ClientError(
                 f"natslab cannot determine which subjects have subscribers. {' '.join(overview.gaps)}",
                 "Run %natslab doctor for details.",
@@ -258,7 +259,7 @@ def build_overview(now: PollResult, findings: list[Finding]) -> Overview:
         gaps=[*sorted(set(now.gaps)), *_old_version_gaps(now)],
         all_servers=bool(now.varz) and not now.unreached,
         unreached=coverage.list_unreached(now),
-        complete=now.complete,
+        complete=now.complete and not now.connections_cut,
         checked=coverage.list_checked(now),
         unchecked=coverage.list_unchecked(now) if now.seen else [],
     )

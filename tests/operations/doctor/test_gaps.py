@@ -68,6 +68,25 @@ def test_partially_read_account_is_reported_as_a_gap(deployment, monkeypatch, sn
     ]
 
 
+def test_unread_connections_leave_the_health_unknown(deployment, monkeypatch):
+    deployment.start()
+    run(deployment.connect())
+    attached = deployment.attach()
+    assert attached.look().is_conclusive
+    monkeypatch.setattr(connections, "MAX_CONNECTIONS", 1)
+    assert not attached.look().is_conclusive
+
+
+def test_servers_that_list_no_connections_leave_the_health_unknown(deployment):
+    for name, other in (("e1", "e2"), ("e2", "e1")):
+        deployment.start(name, deployment.cluster(name, other), jetstream=None)
+    attached = deployment.attach(system=None)
+    until(lambda: len(attached.look().servers) == 2 and attached.look().is_conclusive)
+    deployment.kill("e2")
+    until(lambda: "reported connections" in " ".join(attached.look().gaps))
+    assert not attached.look().is_conclusive
+
+
 def test_invalid_service_stats_reply_is_ignored(deployment):
     async def answer(msg):
         await msg.respond(b'{"id": 5}')
