@@ -4,12 +4,21 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import re
 import sys
 import weakref
 from collections.abc import Callable
 from typing import Any, TextIO
 
-_TEXT_TYPES = ("text/plain", "text/html", "text/markdown", "text/latex", "application/json")
+_TEXT_TYPES = ("text/plain", "text/markdown", "text/latex", "application/json")
+_TAG = re.compile(r"""(?is)(<style\b[^<>]*>[^<]*|</?[a-z](?:[^<>"']|"[^"<]*"|'[^'<]*')*+>)""")
+#: In a tag: its name, an attribute for the layout, or the name of any other attribute.
+_MARKUP = re.compile(
+    r"""(?i)(\A</?[\w-]+|\s(?:class|style|target|v?align|scope|rel|type|role|dir|lang|fill|stroke|width|height"""
+    r"""|border|[\w-]+-(?:anchor|baseline|placement|position))=(?:"[^"]*"|'[^']*')|\s[\w-]+=(?=["']))"""
+)
+#: What markup does not need, and so may be a secret even there: a URL, or a long word with a digit.
+_NOT_MARKUP = re.compile(r"://\S+|(?<![\w-])(?=[\w-]*\d)[\w-]{16,}")
 _protected: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
@@ -28,9 +37,10 @@ def protect_shell(redact: Callable[[str], str]) -> None:
     @functools.wraps(format_value)
     def format_redacted(*args: Any, **options: Any) -> tuple[dict[str, Any], dict[str, Any]]:
         data, metadata = format_value(*args, **options)
-        return data | {
-            kind: _redact_all(data[kind], redact) for kind in _TEXT_TYPES if kind in data
-        }, metadata
+        texts = {kind: _redact_all(data[kind], redact) for kind in _TEXT_TYPES if kind in data}
+        if isinstance(html := data.get("text/html"), str):
+            texts["text/html"] = redact_html(html, redact)
+        return data | texts, metadata
 
     @functools.wraps(show_traceback)
     def show_redacted(kind: Any, error: Any, lines: list[str]) -> None:
@@ -47,6 +57,26 @@ def protect_shell(redact: Callable[[str], str]) -> None:
 
     shell.display_formatter.format = format_redacted
     shell._showtraceback, shell.showtraceback = show_redacted, report_redacted
+
+
+def redact_html(html: str, redact: Callable[[str], str]) -> str:
+    """Return HTML with `redact` applied to its content. The password `top` must not alter its markup."""
+    if redact(html) == html:
+        return html
+    redact = functools.cache(redact)
+
+    def redact_markup(markup: str) -> str:
+        return _NOT_MARKUP.sub(lambda match: redact(match[0]), markup)
+
+    @functools.cache
+    def redact_tag(tag: str) -> str:
+        if tag[:6].lower() == "<style":
+            return redact_markup(tag)
+        return "".join(
+            (redact_markup if n % 2 else redact)(part) for n, part in enumerate(_MARKUP.split(tag))
+        )
+
+    return "".join((redact_tag if n % 2 else redact)(part) for n, part in enumerate(_TAG.split(html)))
 
 
 class _RedactedStream:

@@ -14,8 +14,8 @@ from natslab._util.user_secrets import Secrets, list_encodings
 
 _LONG_WORD = re.compile(r"[\w-]{16,}")
 _MAX_SECRETS = 1000  # only the newest are kept: each costs a search in every long word
-_QUOTED = re.compile(r"""(?<=['"])[^'"\n]{1,200}(?=['"])""")
-_URL_PASSWORD = re.compile(r"(?<=:)[^\s:@]{1,200}(?=@)")
+#: In a text this long, it is faster to search for each of a few secrets than to examine each long word.
+_LONG_TEXT, _FEW_SECRETS = 10_000, 32
 _MIN_ENCODED = 40  # characters, as of a generated password in Base64
 _secrets: dict[str, set[str]] = {}  # each with its encoded forms
 #: The secrets that the user has given to each running lab.
@@ -50,6 +50,11 @@ def redact_registered(text: str) -> str:
     """Return `text` with every secret from `register_secret`, and those of the running labs, masked."""
     for secrets in tuple(lab_secrets):
         text = secrets.mask_names(text)
+    if len(text) >= _LONG_TEXT and len(_secrets) <= _FEW_SECRETS:
+        forms = (form for secret, encoded in tuple(_secrets.items()) for form in (secret, *encoded))
+        for form in sorted(forms, key=len, reverse=True):
+            text = text.replace(form, MASK)
+        return text
     return _LONG_WORD.sub(lambda match: _mask_word(match[0]), text)
 
 
@@ -57,9 +62,9 @@ def redact_display(text: str) -> str:
     """Return a value's formatted text, or a line of a traceback, without the passwords of any lab."""
     for secrets in filter(None, tuple(lab_secrets)):
         # A password that is an ordinary word is masked only as a whole string, or in a URL.
-        for password in filter(secrets.is_password, {*_QUOTED.findall(text), *_URL_PASSWORD.findall(text)}):
-            escaped = re.escape(password)
-            text = re.sub(rf"""(?<=['"]){escaped}(?=['"])|(?<=:){escaped}(?=@)""", MASK, text)
+        for password in map(re.escape, secrets.find_passwords_in(text)):
+            # A pattern that begins with a literal is much faster than one that begins by looking behind.
+            text = re.sub(rf"""{password}(?:(?<=['"]{password})(?=['"])|(?<=:{password})(?=@))""", MASK, text)
     return redact_registered(text)
 
 

@@ -49,6 +49,10 @@ class Secrets:
         """Return whether the whole of `text` is one of the passwords."""
         return self._masks.by_secret.get(text) == MASK
 
+    def find_passwords_in(self, text: str) -> list[str]:
+        """Return the passwords that occur anywhere in `text`, the longest first."""
+        return [secret for secret in self._masks.find_present(text) if self.is_password(secret)]
+
     def add(self, *passwords: str, mask: str = MASK) -> None:
         """Mask these values from now on, also where they are escaped, or encoded in Base64 or hexadecimal."""
         passwords += tuple(text for value in passwords for text in _decode_base64(value))
@@ -110,6 +114,8 @@ def _read_ordinary_words() -> frozenset[str]:
 
     Masking one of them in names would garble those too, and would reveal the password to any reader.
     """
+    # The file is a JSON list of lines, each with lower-case words between spaces. It is fixed, and is not
+    # regenerated when a lesson changes: adding a word would stop masking that password in names.
     lines = json.loads(Path(__file__).with_name("ordinary_words.json").read_bytes())
     return frozenset(" ".join(lines).split())
 
@@ -156,15 +162,21 @@ class Masks:
         """Return a table that also has these secrets. A known secret keeps its replacement."""
         return Masks(more | self.by_secret)
 
+    def find_present(self, text: str) -> list[str]:
+        """Return the secrets that occur anywhere in `text`, the longest first."""
+        return sorted(
+            (secret for secret in self._find_candidates(text) if secret in text), key=len, reverse=True
+        )
+
     def replace(self, text: str) -> str:
         """Return `text` with each secret replaced, the longest first. Placeholders stay as they are."""
-        if not (present := [secret for secret in self._find_candidates(text) if secret in text]):
+        if not (present := self.find_present(text)):
             return text
         patterns = (
             re.escape(s)
             if len(s) >= _MIN_EMBEDDED and not s.isdigit()
             else rf"{_WORD_START}{re.escape(s)}(?![^\W_])"
-            for s in sorted(present, key=len, reverse=True)
+            for s in present
         )
         pattern = "|".join([PLACEHOLDER.pattern, *patterns])
         return re.sub(pattern, lambda match: self.by_secret.get(match[0], match[0]), text)
