@@ -97,6 +97,8 @@ EXCEPTIONS = {
     },
     "commands.diagnose.why": {"course.commands.lessons", "course.commands.search"},
     "why.remedies": {"course.lessons.lessons"},
+    # A snippet is masked in the language in which it runs. These modules only parse text.
+    "course.lessons.work_secrets": {"tools.snippets.pasting.code", "tools.snippets.pasting.extraction"},
     # Nothing imports this module, which only serves programs written for release 0.1.
     "_compat.labs": {"runtime.session"},
     # An error's text is escaped and redacted.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from natslab._util.code_tokens import HOLE, Script, Span, Text, split_program
 from natslab._util.literal_owners import MIN_DIGITS, NOBODY, SECRET, Names, Owners
-from natslab._util.redaction import MASK
+from natslab._util.redaction import MASK, mask_spans
 from natslab._util.secret_detection import (
     classify_name,
     find_in_arguments,
@@ -16,6 +16,7 @@ from natslab._util.secret_detection import (
     is_secret,
     looks_like_password,
 )
+from natslab._util.secret_lookalikes import Lookalikes
 from natslab._util.user_secrets import could_be_name
 
 _MAX_NESTING = 2  # of code in strings, comments and here-documents
@@ -35,15 +36,30 @@ _SPLITS_SUBJECT = re.compile(r"""(?i:split)\w*\((?:[\w.]+, *)?["'/]\\{0,2}\.["'/
 _EXPANSION = re.compile(r"""\$\{?(\w+)(?::?[-=](["']?)([^$`"'{}]+)\2\})?""")
 
 
-def mask_text(text: str, language: str, is_kept: Callable[[str], bool]) -> tuple[str, set[str]]:
-    """Return a text without its secrets, except where `is_kept` is true, and the secrets that were masked.
+def mask_text(
+    text: str, language: str, is_kept: Callable[[str, Span], bool], definitions: str = ""
+) -> tuple[str, set[str]]:
+    """Return a text without its secrets, except those for which `is_kept(text, span)`, and the masked ones.
 
-    `language` is that of a snippet, or "text" for a configuration, an output or prose. The result may
-    be the only copy of a program, so a literal is not masked merely because it resembles a password.
+    `language` is that of a snippet, or "text" for a configuration, an output or prose. `definitions` has
+    the signatures of functions that are defined elsewhere. The result may be the only copy of a program,
+    so a literal is not masked merely because it resembles a password.
     """
-    search = SecretSearch(text, language, by_form=False)
-    spans = {span for span in search.spans if not is_kept(text[slice(*span)])}
-    return search.replace(spans)[0], {text[slice(*span)] for span in spans}
+    suffix = f"\n{definitions}" if definitions else ""
+    search = SecretSearch(text + suffix, language, lookalikes=Lookalikes(text))
+    spans = {span for span in search.spans if span[1] <= len(text) and not is_kept(text, span)}
+    return search.replace(spans)[0].removesuffix(suffix), {text[slice(*span)] for span in spans}
+
+
+def mask_labelled(text: str, is_kept: Callable[[str, Span], bool]) -> tuple[str, set[str]]:
+    """Like `mask_text`, but faster, because it finds only the secrets that have a known format or a label."""
+    lookalikes, spans = Lookalikes(text), []
+    for start, end in find_spans(text):
+        first = max(0, start - 200)  # enough to see a call's bracket
+        is_plain = _PUBLIC_NKEY.fullmatch(text, start, end) or _is_code(text[first : end + 1], start - first)
+        if not (is_plain or is_kept(text, (start, end)) or lookalikes.is_ordinary_at(text, start, end)):
+            spans.append((start, end))
+    return mask_spans(text, spans), {text[slice(*span)] for span in spans}
 
 
 def spell_number(code: str, span: Span) -> set[str]:
@@ -76,14 +92,18 @@ def _is_secret_of(name: str, value: str) -> bool:
 class SecretSearch:
     """The secrets in some code: their `values`, and their `spans`. `texts` has all its literal text.
 
-    With `by_form`, a literal such as `x7Gq92kd` is a secret wherever it is used, and so is any `token`.
+    By default, a literal such as `x7Gq92kd` is a secret wherever it is used, and so is any `token`. With
+    `lookalikes` it is not, and neither are the values that `lookalikes` finds ordinary.
     """
 
-    def __init__(self, code: str, language: str, depth: int = 0, *, by_form: bool = True) -> None:
+    def __init__(
+        self, code: str, language: str, depth: int = 0, *, lookalikes: Lookalikes | None = None
+    ) -> None:
         language = "javascript" if language == "typescript" else language
         self.values: set[str] = set()
         self.spans: set[Span] = set()
-        self._code, self._language, self._depth, self._by_form = code, language, depth, by_form
+        self._code, self._language, self._depth, self._lookalikes = code, language, depth, lookalikes
+        by_form = lookalikes is None
         self._owners = owners = Owners(language)
         if language == "text":
             self._language, self.texts = "shell", [Text.from_span(code, 0, len(code))]
@@ -99,13 +119,16 @@ class SecretSearch:
             value, users = _SCHEME.sub("", text.value), [*owners.follow(names)]
             if splits_subject and could_be_name(value) and classify_name(value) != "secret":
                 users = [name for name in users if not name.lower().endswith(("token", "tokens"))]
-            if any(_is_secret_of(name, value) for name in users) or (
+            users = [name for name in users if _is_secret_of(name, value)]
+            if any(not (lookalikes and lookalikes.is_ordinary(name, value)) for name in users) or (
                 by_form and looks_like_password(value) and "plain" not in map(classify_name, names)
             ):
                 self.mark(text, len(text.spans) - len(value), len(text.spans))
         for span, names in owners.scalars:
             literal = code[slice(*span)]
             reached = owners.follow(names) if len(literal) >= MIN_DIGITS else names
+            if lookalikes:
+                reached = frozenset(n for n in reached if not lookalikes.is_fencing_token(n, literal))
             if literal not in ("0", "1", "*") and "secret" in map(classify_name, reached):
                 self.spans.add(span)
                 self.values |= spell_number(code, span)
@@ -189,10 +212,16 @@ class SecretSearch:
         argv = [word.value or HOLE for word in words]
         if not any(word.startswith("-") for word in argv):
             return
-        for index, secret in find_in_arguments(argv, by_form=self._by_form):
+        for index, secret in find_in_arguments(argv, by_form=self._lookalikes is None):
             word = words[index].value
+            line = f"{argv[index - 1] if index else ''} {word}"
+            if word.endswith(secret) and self._is_lookalike(line, len(line) - len(secret), len(line)):
+                continue
             if word.endswith(secret) and (word == secret or not _is_code(word, len(word) - len(secret))):
                 self.mark(words[index], len(word) - len(secret), len(word))
+
+    def _is_lookalike(self, text: str, start: int, end: int) -> bool:
+        return self._lookalikes is not None and self._lookalikes.is_ordinary_at(text, start, end)
 
     def _search_inside(self, text: Text) -> None:
         """Mark the secrets within a text: in a URL, JSON, a configuration, a command or other code."""
@@ -206,16 +235,14 @@ class SecretSearch:
             if not is_prose and setting[2] not in ("str", "string") and _is_secret_of(setting[1], setting[2]):
                 spans.append(setting.span(2))
         spans = [(start, end) for start, end in spans if not _is_code(value, start)]
+        spans = [span for span in spans if not self._is_lookalike(value, *span)]
         if self._depth < _MAX_NESTING:
-            if re.search(r"\s--?\w", value):
-                spans += (
-                    SecretSearch(value, "shell", self._depth + 1, by_form=self._by_form).spans
-                    if not re.search(r"\w\(|\[-", value)
-                    else ()
-                )
+            if re.search(r"\s--?\w", value) and not re.search(r"\w\(|\[-", value):
+                search = SecretSearch(value, "shell", self._depth + 1, lookalikes=self._lookalikes)
+                spans += (span for span in search.spans if not self._is_lookalike(value, *span))
             if re.search("[\"']", value):
                 language = "python" if self._language == "shell" else self._language
-                spans += SecretSearch(value, language, self._depth + 1, by_form=self._by_form).spans
+                spans += SecretSearch(value, language, self._depth + 1, lookalikes=self._lookalikes).spans
         for start, end in spans:
             if not re.fullmatch(r"/[\w./-]+\.\w+\]?", value[start:end]):  # a file
                 self.mark(text, start, end)
