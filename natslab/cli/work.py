@@ -33,7 +33,7 @@ def save(file: Path, folder: Path | None, keep_secrets: bool, force: bool) -> No
     """Write your work to a zip file, as "Download my work" does. An earlier FILE is kept as mine-1-FILE."""
     from natslab._util.generated import check_outputs, writing_outputs
     from natslab.course.lessons.lessons import backup_path
-    from natslab.course.lessons.work_archive import describe_upload_limit, pack_work
+    from natslab.course.lessons.work_archive import describe_upload_limit, group_omitted, pack_work
     from natslab.errors import CommandError
 
     if file.suffix.lower() != ".zip":
@@ -49,8 +49,8 @@ def save(file: Path, folder: Path | None, keep_secrets: bool, force: bool) -> No
         out.flush()  # a full disk must leave the earlier file in its place
         if file.is_file() or file.is_symlink():
             lines.append(f"The earlier file was kept as {file.rename(backup_path(file))}.")
-    if omitted:
-        lines += ["Not included:", *(f"  {entry}" for entry in omitted)]
+    for heading, entries in group_omitted(omitted).items():
+        lines += [f"{heading}:", *(f"  {entry}" for entry in entries)]
     for line in [*lines, *describe_upload_limit(len(content))]:
         click.echo(escape_line(line))
 

@@ -300,7 +300,7 @@ def _name_learner() -> str:
 def _download(folder: Path, root: Path) -> tuple[bytes, list[str]]:
     """Return the folder's zip file, and sentences about what it lacks, such as notebooks in `root`."""
     from natslab.course.lessons.restoring import list_files
-    from natslab.course.lessons.work_archive import describe_upload_limit, pack_work
+    from natslab.course.lessons.work_archive import describe_upload_limit, group_omitted, pack_work
     from natslab.course.lessons.work_files import INDEX, list_work_outside
 
     outside = set(omitted := list_work_outside(folder, root))
@@ -310,7 +310,8 @@ def _download(folder: Path, root: Path) -> tuple[bytes, list[str]]:
     shown = omitted[: sum(size <= _MAX_LIST_SIZE for size in sizes)]
     if rest := len(omitted) - len(shown):
         shown.append(f"{rest:,} more (see {INDEX} in the zip file)")
-    return content, [*list_files("Not included", shown), *describe_upload_limit(len(content))]
+    notes = [note for group in group_omitted(shown).items() for note in list_files(*group)]
+    return content, [*notes, *describe_upload_limit(len(content))]
 
 
 def _restore(content: bytes, label: str, folder: Path) -> dict[str, Any]:

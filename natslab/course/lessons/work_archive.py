@@ -38,6 +38,7 @@ MAX_FILES = 5000
 MAX_ZIP_SIZE = MAX_SIZE + 10 * MB  # with the zip format's own headers
 
 _TOP_FOLDER = "natslab-work"
+_MASKED = " (only its passwords, keys or class codes, which are masked)"  # after a name in `omitted`
 _MAX_UPLOAD = 64 * MB  # in one request, on mybinder.org
 #: The content of an nkey file, or of a PEM or creds file with a key. Code that contains a key is still work.
 _KEY_FILE = re.compile(
@@ -102,7 +103,7 @@ def pack_work(folder: Path, omitted: list[str], *, keep_secrets: bool = False) -
                 elif not lessons.is_untouched(folder, name, content):
                     saved = content if keep_secrets else mask_secrets(folder, name, content)
                     if is_masked := saved != content:
-                        omitted.append(f"{name} (only its passwords, keys or class codes, which are masked)")
+                        omitted.append(name + _MASKED)
                     remaining = max(0, remaining - len(saved))
                     entries[name] = _Entry(status.st_mtime, bool(status.st_mode & stat.S_IXUSR), is_masked)
                     _add_entry(archive, name, saved, entries[name])
@@ -111,6 +112,17 @@ def pack_work(folder: Path, omitted: list[str], *, keep_secrets: bool = False) -
         index = msgspec.json.encode({"format": FORMAT, "omitted": listed, "files": entries})
         _add_entry(archive, INDEX, msgspec.json.format(index, indent=1), _Entry(time.time()))
     return buffer.getvalue()
+
+
+def group_omitted(omitted: list[str]) -> dict[str, list[str]]:
+    """Return what `pack_work` omitted under headings for the user: masked files, and missing files."""
+    names = {
+        "Passwords, keys and class codes were replaced by **** in the saved copies of": [
+            entry.removesuffix(_MASKED) for entry in omitted if entry.endswith(_MASKED)
+        ],
+        "Not included": [entry for entry in omitted if not entry.endswith(_MASKED)],
+    }
+    return {heading: entries for heading, entries in names.items() if entries}
 
 
 def describe_upload_limit(size: int) -> list[str]:

@@ -173,3 +173,31 @@ def test_course_page_offers_a_newer_edition_and_keeps_unsaved_work(browser, jupy
     page.evaluate(PUT_AWAY)
     page.close()
     shutil.rmtree(folder)
+
+
+def test_course_page_counts_answers_and_a_download_names_masked_files(browser, jupyter, tmp_path):
+    hand_out(folder := jupyter.docs / "answered")
+    notebook = nbformat.read(folder / LESSON, as_version=4)
+    notebook.metadata.natslab.ran = [cell.id for cell in notebook.cells if cell.cell_type == "code"][:9]
+    nbformat.write(notebook, folder / LESSON)
+    answers = [
+        ("bet", "nobody", True),
+        ("bet", "crash", False),
+        ("task", "tea", False),
+        ("task", "tea", True),
+    ]
+    for answer in answers:
+        progress.append_record(folder, progress.Record("00", *answer))
+    for name in ("app.py", "worker.py"):
+        (folder / name).write_text('password = "sesame"')
+    page = browser.new_page(viewport={"width": 1366, "height": 768})
+    page.goto(f"{jupyter.url}/lab/tree/{folder.name}/{outline.FILE}?reset&token={jupyter.token}")
+    expect(page.get_by_test_id(LESSON).locator(".nlc-status")).to_contain_text(
+        "3 tried, 2 correct", timeout=SLOW
+    )
+    download_work(page, tmp_path)
+    expect(page.locator(".natslab-work-notes")).to_contain_text(
+        "**** in the saved copies of: app.py, worker.py."
+    )
+    page.close()
+    shutil.rmtree(folder)
