@@ -25,6 +25,8 @@ _INCIDENTAL_IN_CELL = {
 _DEFAULTS = {"editable": True, "deletable": True, "slideshow": {"slide_type": ""}, "tags": [], "jupyter": {}}
 
 #: The first digits of `_digest_annotations` for the copies of releases 0.1 to 0.6, whose manifests omit it.
+#: They are separated by white space. The file is fixed: later copies record their own digest, and without
+#: an entry, an untouched old copy would count as changed.
 _RELEASED_ANNOTATIONS = Path(__file__).with_name("released_annotations.txt")
 _SHORT_DIGEST = 12
 
