@@ -75,7 +75,7 @@ def test_a_secret_in_a_long_output_is_masked(tmp_path, monkeypatch):
     assert b"hunter2" not in mask_secrets(tmp_path, "mine.ipynb", content)
 
 
-GO = 'package main\n\nfunc main() {\n\tuser := "ann"\n\tpass := "hunter2"\n\tlog.Print(user, pass)\n}\n'
+GO = 'package main\n\nfunc main() {\n\tx := f()\n\tuser, pass := "ann", "hunter2"\n\trun(x)\n}\n'
 
 
 @pytest.mark.parametrize(
