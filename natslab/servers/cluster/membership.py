@@ -181,7 +181,7 @@ async def _leave_meta_group(fleet: ServerGroup, server: Server) -> None:
 
 async def _find_affected_streams(fleet: ServerGroup, name: str) -> tuple[list[str], list[str]]:
     """Return the names of the streams that removing this server would (lose, leave under-replicated)."""
-    lost, degraded = set(), set()
+    lost, degraded = set[str](), set[str]()
     # All replicas of a stream are in one cluster.
     members = fleet.topology.clusters.get(fleet.topology.cluster_of(name), ())
     remaining = len(filter_running(fleet, [member for member in members if member != name]))
