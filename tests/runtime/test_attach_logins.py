@@ -1,7 +1,6 @@
 """Attaching with every authentication method, and the errors when it fails."""
 
 import asyncio
-import json
 import os
 import signal
 import subprocess
@@ -19,6 +18,7 @@ from natslab import ClientError, Lab
 from natslab.auth import claims
 from natslab.auth.logins.refusal import LoginRefused
 from natslab.commands.common import login_files, stored_context
+from natslab.commands.lab import own_context
 from natslab.operations.survey.observer import Observer
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import PASSWORD, Foreign, go, until
@@ -124,7 +124,7 @@ def test_attach_fails_over_from_a_lame_duck_server(tmp_path):
 
 def test_lab_context_is_removed_when_the_lab_stops():
     go("context add natslab --server nats://127.0.0.1:1")  # the user's own context
-    stored_context.path_of("natslab-2").write_text(json.dumps({stored_context.LAB_FIELD: "gone"}))
+    stored_context.path_of("natslab-2").write_text(own_context._serialize({stored_context.LAB_FIELD: "gone"}))
     go("natslab up")
     try:
         go("stream add S --subjects s --defaults")
