@@ -6,7 +6,7 @@ import zlib
 import pytest
 
 from natslab.servers.programs.confinement import children, greetings
-from natslab.servers.programs.confinement.other_nats import find_other_nats
+from natslab.servers.programs.confinement.other_nats import connects_by_itself, find_other_nats
 
 
 def find(folder, arguments=(), env=None, own_ports=(), default_port=0):
@@ -85,6 +85,14 @@ def test_a_listener_is_a_sign_on_the_default_port_or_on_one_that_the_executable_
 )
 def test_a_system_tool_is_harmless_unless_it_starts_a_program(command, is_harmless):
     assert children._is_harmless(command[0], f"/usr/bin/{command[0]}", command) == is_harmless
+
+
+def test_only_a_program_that_opens_its_own_connections_can_be_kept_from_a_port(tmp_path):
+    (tmp_path / "worker").write_bytes(b"\0_INBOX.\0")
+    (tmp_path / "docker").write_bytes(b"\0")
+    assert connects_by_itself(str(tmp_path / "worker"), []) and connects_by_itself("java", ["-jar", "a.jar"])
+    assert not connects_by_itself(str(tmp_path / "docker"), [])
+    assert not connects_by_itself("java", ["-Dorg.gradle.appname=gradlew", "run"])
 
 
 @pytest.mark.parametrize("is_compressed", [False, True])

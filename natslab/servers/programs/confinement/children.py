@@ -126,11 +126,12 @@ def _list_own_ports(lab: dict[str, Any]) -> list[int]:
     return [*ports, *map(int, re.findall(r":(\d+)$", lab.get("url", "")))]
 
 
-def _find_port_to_block(path: str, lab: dict[str, Any]) -> int:
+def _find_port_to_block(path: str, argv: list[str], lab: dict[str, Any]) -> int:
     """Return the default port if another server has it and the system can keep a program from it; else 0."""
     port = int(lab["default_port"])
     is_needed = not lab["allow_unconfined"] and other_nats.is_taken(port, _list_own_ports(lab))
-    return port if is_needed and other_nats.connects_by_itself(path) and landlock.can_block_port() else 0
+    is_blocked = is_needed and other_nats.connects_by_itself(path, argv) and landlock.can_block_port()
+    return port if is_blocked else 0
 
 
 def admit(name: str, child: Child, cwd: str = "", lab: dict[str, Any] = LAB) -> None:
@@ -191,7 +192,7 @@ def prepare_child(
         if depth < _MAX_INTERPRETERS and (interpreter := _read_interpreter(os.path.join(cwd, path))):
             script = Child(interpreter[0], [*interpreter, path, *argv[1:]], env)
             return prepare_child(script, cwd, lab, on_unconfined, depth + 1)
-    if port := _find_port_to_block(os.path.join(cwd, path), lab):
+    if port := _find_port_to_block(os.path.join(cwd, path), argv, lab):
         on_unconfined(name, Child(path, argv, env), cwd, {**lab, "default_port": 0})
         return Child(launcher[0], [*launcher, "--block-port", str(port), path, *argv], env)
     on_unconfined(name, Child(path, argv, env), cwd, lab)

@@ -78,13 +78,14 @@ def is_taken(port: int, own_ports: Collection[int]) -> bool:
     return port not in own_ports and _has_listener(port)
 
 
-def connects_by_itself(path: str) -> bool:
+def connects_by_itself(path: str, argv: Sequence[str]) -> bool:
     """Return whether an executable contains a NATS client, or runs one as its own process or child.
 
-    Others, such as docker, may have a daemon connect for them. A snap needs privileges to start.
+    Others, such as docker and Gradle, may have a daemon connect for them. A snap needs privileges to start.
     """
     if os.path.basename(path) in _RUNTIMES:
-        return os.path.basename(os.path.realpath(path)) != "snap"
+        is_client_of_daemon = re.search(r"gradle-(?:wrapper|launcher|cli)|org\.gradle\.|mvnd", " ".join(argv))
+        return not is_client_of_daemon and os.path.basename(os.path.realpath(path)) != "snap"
     return bool(_search_executable(path, rb"_INBOX"))
 
 
