@@ -22,6 +22,7 @@ from natslab.tools.explorer import diagram, stored
 from natslab.tools.explorer.plan import Outcome, Pace, Plan
 from natslab.tools.explorer.result import Exploration, Finding, describe_exits
 from natslab.tools.explorer.run import run_schedule
+from natslab.tools.explorer.scenario import MAX_PAUSE
 from natslab.tools.explorer.schedules import (
     DECLARED_AS,
     Schedule,
@@ -276,7 +277,9 @@ class _Search:
         is_too_short = outcome.skipped_in_freeze and plan.settings.pause < pause and not plan.confirm
         if outcome.skipped_seconds > MAX_REAL_WAIT and not plan.confirm:
             flags = "--real-time" + f" --pause {pause}s" * is_too_short
-            reason = f"{cause}. natslab skipped that wait; to wait for it, add {flags}"
+            is_possible = not is_too_short or pause <= MAX_PAUSE
+            remedy = f"to wait for it, add {flags}" if is_possible else "use a shorter ack wait in this test"
+            reason = f"{cause}. natslab skipped that wait; {remedy}"
             return dataclasses.replace(outcome, status="undecided", reason=reason)
         self._on_progress(f"running it again in real time, because {cause}")
         self._notes.setdefault("real time", f"natslab waited in real time, because {cause}.")

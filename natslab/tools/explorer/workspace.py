@@ -152,9 +152,10 @@ def _list_scripts(launch: Launch) -> list[tuple[int, str, str]]:
 def _is_installed(path: Path, launch: Launch) -> bool:
     """Return whether code belongs to a package or an environment, or is on PATH and outside the project."""
     real = path.resolve()
-    if {PACKAGES, "site-packages"} & {*real.parts} or any(
+    is_entry_point = path.parent.name in ("bin", "Scripts") and any(
         os.path.exists(path.parent.parent / marker) for marker in ENVIRONMENT_MARKERS
-    ):
+    )
+    if is_entry_point or {PACKAGES, "site-packages"} & {*real.parts}:
         return True
     cwd = launch.cwd.resolve()
     if real.parent == cwd or (real.is_relative_to(cwd) and not is_shared(cwd)):
@@ -193,9 +194,9 @@ def _copy_projects(launch: Launch, parent: Path) -> dict[Path, Path]:
     """Copy the program's projects below `parent`, and return each one's copy. Raises CommandError."""
     copies = {}
     for copy in _plan_copies(launch):
-        copies[copy.root] = target = (
-            parent / f"{zlib.crc32(os.fsencode(copy.root)):x}" / (copy.root.name or "root")
-        )
+        # Programs share a copy, unless one needs a large folder that the other's lacks.
+        key = zlib.crc32(b"\0".join(map(os.fsencode, [copy.root, *copy.oversized])))
+        copies[copy.root] = target = parent / f"{key:x}" / (copy.root.name or "root")
         try:
             copy.check_size()
             parent.mkdir(exist_ok=True)

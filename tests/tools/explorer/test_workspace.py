@@ -286,3 +286,17 @@ def test_configuration_is_copied_with_what_it_includes(project, folder, name, te
     assert {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()} == expected
     notes = " ".join(workspace.describe_files(original)).replace(os.sep, "/")
     assert all(file in notes for file in expected)
+
+
+def test_a_script_is_copied_from_a_project_that_is_itself_an_environment(project, folder):
+    Path("pyvenv.cfg").touch()
+    copy = Path(workspace.isolate(launch("python worker/__main__.py"), folder).argv[1])
+    assert copy.is_file() and not copy.samefile("worker/__main__.py")
+
+
+def test_a_second_program_gets_its_folder_although_it_was_too_large_for_the_first(
+    project, folder, monkeypatch
+):
+    monkeypatch.setattr(project_copy, "OPTIONAL_LIMIT", project_copy.Limit(1, 1))
+    workspace.isolate(launch("python worker.py"), folder)
+    assert Path(workspace.isolate(launch("python worker/__main__.py"), folder).argv[1]).is_file()
