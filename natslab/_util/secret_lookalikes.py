@@ -18,12 +18,12 @@ _DATA_NAME = re.compile(
 )
 #: Fields that name a Kubernetes Secret, and the words that mark a plain `secret` as such a name.
 _SECRET_REFERENCE = re.compile(r"(?i)(?:existing\w*|pull|tls|certs?)[_-]?secrets?$")
-_RESOURCE_NAME = re.compile(r"[a-z][a-z\d]{0,19}(?:[.-][a-z\d]{1,20})*")
+#: Words with at most a number at their end, so nothing random.
+_RESOURCE_NAME = re.compile(r"[a-z]{1,20}\d{0,4}(?:[.-](?=[a-z\d])[a-z]{0,20}\d{0,4})*")
 _RESOURCE_KINDS = {"tls", "ca", "cert", "certs", "creds", "credentials", "nats"}
 _FENCING_NAME = re.compile(r"(?:(?:old|new|first|last|next|current|stale|my|highest|fence|lease)_?)?[tT]oken")
-_PLACEHOLDER = re.compile(
-    r"(?:<[A-Za-z_ -]+>|(?:YOUR_)?(?:PASSWORD|TOKEN|SECRET|KEY|FILE))`?|[A-Za-z]+(?:Error|Exception)"
-)
+_PLACEHOLDER = re.compile(r"(?:<[A-Za-z_ -]+>|(?:YOUR_)?(?:PASSWORD|TOKEN|SECRET|KEY|FILE))`?")
+_EXCEPTION = re.compile(r"[A-Za-z]+(?:Error|Exception)")
 #: The name before a value. In `user:password` and in a URL's query there is none.
 _LABEL = re.compile(
     r"""(?<![\w.?&/-])(?:(?P<flag>--[\w-]+) +|(?P<name>[\w.-]++)(?:\\?["'] *:|: | *:?=) *)"""
@@ -75,7 +75,8 @@ class Lookalikes:
         if not (label := _LABEL.search(before)):
             return self.is_ordinary("", value)
         name = label["flag"] or label["name"]
-        return self.is_ordinary(name, value) or (not label["quote"] and self.is_fencing_token(name, value))
+        is_report = self.is_fencing_token(name, value) or _EXCEPTION.fullmatch(value) is not None
+        return self.is_ordinary(name, value) or (is_report and not label["quote"])
 
 
 def _contains_secret(encoded: str) -> bool:

@@ -117,7 +117,7 @@ def pack_work(folder: Path, omitted: list[str], *, keep_secrets: bool = False) -
 def group_omitted(omitted: list[str]) -> dict[str, list[str]]:
     """Return what `pack_work` omitted under headings for the user: masked files, and missing files."""
     names = {
-        "Passwords, keys and class codes were replaced by **** in the saved copies of": [
+        "Passwords, keys and class codes were replaced by ****, or a number by 0, in the saved copies of": [
             entry.removesuffix(_MASKED) for entry in omitted if entry.endswith(_MASKED)
         ],
         "Not included": [entry for entry in omitted if not entry.endswith(_MASKED)],

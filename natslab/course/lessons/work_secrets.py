@@ -159,7 +159,10 @@ class _Masker:
         for block in _FENCED_CODE.finditer(text):
             code, label = block[3], block[2].lower()
             parts.append(self.mask(text[position : block.start(3)], "text"))
-            parts.append(self.mask(code, _LANGUAGES.get(label, "text") if label else _detect_language(code)))
+            language = _LANGUAGES.get(label, "text") if label else _detect_language(code)
+            code = self.mask(code, language)
+            is_loose = label in ("", "json") or language == "shell"  # such blocks often hold a configuration
+            parts.append(self.mask(code, "text") if is_loose else code)
             position = block.end(3)
         return "".join(parts) + self.mask(text[position:], "text")
 

@@ -57,6 +57,8 @@ def test_ordinary_work_is_unchanged(tmp_path, name):
         ("PASSWORD = 48291734", "48291734"),
         ("token = 48291734", "48291734"),
         ('connect(token="1234")', "1234"),
+        ('secret = "nats-x7gq92kd41"', "x7gq92kd41"),
+        ('password = "TrialAndError"', "TrialAndError"),
         ('connect(password="123")', "123"),
         ('conf = "authorization { token: 1234 }"', "1234"),
         ('config = {"secret": "blue-horse"}', "blue-horse"),
@@ -67,6 +69,13 @@ def test_ordinary_work_is_unchanged(tmp_path, name):
 )
 def test_the_same_values_are_masked_as_credentials(tmp_path, code, secret):
     assert secret not in mask_secrets(tmp_path, "app.py", code.encode()).decode()
+
+
+@pytest.mark.parametrize("label", ["", "json", "bash"])
+def test_a_configuration_in_a_block_of_markdown_is_masked(tmp_path, label):
+    page = f"```{label}\nauthorization {{ user: a, password: x7Gq92kd }}\npassword: hunter22\n```\n"
+    saved = mask_secrets(tmp_path, "notes.md", page.encode()).decode()
+    assert "x7Gq92kd" not in saved and "hunter22" not in saved
 
 
 def test_a_secret_in_a_long_output_is_masked(tmp_path, monkeypatch):
