@@ -1,5 +1,6 @@
 """A store starts again as it was, or is refused before any server starts."""
 
+import errno
 import json
 import os
 import shutil
@@ -327,7 +328,7 @@ def test_operator_mode_keeps_added_users_and_completes_a_partial_operator() -> N
 
 def test_a_lock_that_cannot_be_written_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: object) -> None:
-        raise OSError(28, "No space left on device")
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     supervisor = Supervisor.__new__(Supervisor)
     supervisor.parent, supervisor.locks = 1, {}

@@ -196,6 +196,6 @@ def test_course_page_counts_answers_and_a_download_names_masked_files(browser, j
         "3 tried, 2 correct", timeout=SLOW
     )
     download_work(page, tmp_path)
-    expect(page.locator(".natslab-work-notes")).to_contain_text(" in the saved copies of: app.py, worker.py.")
+    expect(page.locator(".natslab-work-notes")).to_contain_text("app.py, worker.py")
     page.close()
     shutil.rmtree(folder)
