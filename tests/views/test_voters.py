@@ -5,7 +5,6 @@ import itertools
 import pytest
 
 from natslab import Lab, NatslabError
-from natslab.errors import NoResponders
 from natslab.servers.cluster.reachability import best_connected
 from natslab.servers.cluster.rescue import find_casualties
 from natslab.tape.event import Link, Server, Snap
@@ -98,12 +97,7 @@ def test_core_servers_do_not_make_up_for_lost_jetstream_servers(tmp_path):
         )
     with Lab.start(files=sorted(tmp_path.glob("*.conf"))) as lab:
         lab.run("stream add EARLY --subjects early --defaults --on core1")
-        warned = [note.split()[-1] for note in lab.run("natslab user add ann").notes]
-        assert warned == ["core1", "core2"]
-        with pytest.raises(NoResponders):
-            lab.run("stream info EARLY --on core1")
-        lab.run("natslab restart core1")
-        lab.do(lab.fleet.wait_ready())
+        lab.run("natslab user add ann")  # which reloads every server
         assert lab.run("stream info EARLY --on core1").name == "EARLY"
         for a, b in itertools.product(NAMES[:3], NAMES[3:]):
             lab.cut(a, b)

@@ -81,7 +81,7 @@ async def _oversized_stream_error(context: Context, error: NatslabError) -> Nats
     return JetStreamError(
         f"There is not enough {kind} for stream {one_line(str(error.body.get('name')))}: its max_bytes is "
         f"{format_size(size)}, but {owner} is limited to {format_size(limit)} (error {error.code}).",
-        f"Lower max_bytes, or {remedy}",
+        f"Lower --max-bytes, or {remedy}",
         error.code,
         error.status,
         error.description,
