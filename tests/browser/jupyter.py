@@ -61,7 +61,10 @@ PANE_KEY = "localStorage['natslab:pane-closed']"
 # Matches natslab's frames in a stack trace: the extension, or the renderer loaded as a widget module.
 OURS = re.compile(r"extensions/natslab/|blob:")
 PUT_AWAY = """async () => {
-  for (const widget of [...window.jupyterapp.shell.widgets('main')]) {
+  const widgets = [...window.jupyterapp.shell.widgets('main')];
+  // A lesson saves itself, and a save that meets a disposed notebook opens a dialog.
+  widgets.forEach(widget => widget.context?.model && (widget.context.model.readOnly = true));
+  for (const widget of widgets) {
     await widget.sessionContext?.shutdown?.();
     widget.dispose();
   }
