@@ -203,7 +203,10 @@ export const stillPlugin: JupyterFrontEndPlugin<void> = {
         if (snapshots.length) {
           await Promise.race([Promise.all(snapshots), new Promise(resolve => setTimeout(resolve, SAVE_TIMEOUT_MS))]);
         }
-        await save();
+        // The notebook may have been closed meanwhile, and JupyterLab would report that in a dialog.
+        if (!context.isDisposed) {
+          await save();
+        }
       };
     });
     themes?.themeChanged.connect(() => renderers.forEach(renderer => renderer.draw()));

@@ -61,11 +61,12 @@ PANE_KEY = "localStorage['natslab:pane-closed']"
 # Matches natslab's frames in a stack trace: the extension, or the renderer loaded as a widget module.
 OURS = re.compile(r"extensions/natslab/|blob:")
 PUT_AWAY = """async () => {
-  const widgets = [...window.jupyterapp.shell.widgets('main')];
-  // A lesson saves itself, and a save that meets a disposed notebook opens a dialog.
-  widgets.forEach(widget => widget.context?.model && (widget.context.model.readOnly = true));
-  for (const widget of widgets) {
+  for (const widget of [...window.jupyterapp.shell.widgets('main')]) {
+    // A lesson saves itself, and a save that meets a disposed notebook opens a dialog.
+    let isSaving = false;
+    widget.context?.saveState.connect((_, state) => (isSaving = state === 'started'));
     await widget.sessionContext?.shutdown?.();
+    while (isSaving) await new Promise(resolve => setTimeout(resolve, 20));
     widget.dispose();
   }
   // Deleting the listed folder would open a dialog, which blocks the next test.
