@@ -63,7 +63,7 @@ class StoredAccount(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Record(msgspec.Struct, frozen=True):
-    """What made a store.
+    """The command, servers, accounts and settings of a store.
 
     Attributes
     ----------

@@ -53,7 +53,7 @@ def is_shared(folder: Path) -> bool:
 
 @dataclass
 class TreeCopy:
-    """What a copy of the file or folder `root` consists of, as the paths of the originals.
+    """The planned copy of the file or folder `root`, as the paths of the originals.
 
     It never has a Git repository or a lab's folder.
 
