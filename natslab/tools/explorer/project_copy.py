@@ -193,6 +193,28 @@ class TreeCopy:
             else:
                 (target / path.relative_to(self.root)).mkdir()
 
+    def replace_placeholders(self, target: Path) -> None:
+        """Add to an earlier copy at `target` what this one has and that one omitted. Raises OSError."""
+        missing: set[Path] = set()
+        for folder in self.folders:
+            place = target / folder.relative_to(self.root)
+            if place.is_file() and place.read_text(encoding="utf-8", errors="replace") == _PLACEHOLDER:
+                place.unlink()
+                missing.add(folder)
+        for file in self.files:
+            if (place := target / file.relative_to(self.root)).is_dir() and not os.listdir(place):
+                place.rmdir()
+                missing.add(file)
+
+        def select(paths: list[Path]) -> list[Path]:
+            return [path for path in paths if not missing.isdisjoint((path, *path.parents))]
+
+        if missing:
+            folders, files, links, oversized = map(
+                select, (self.folders, self.files, self.links, self.oversized)
+            )
+            TreeCopy(self.root, folders=folders, files=files, links=links, oversized=oversized).write(target)
+
 
 def link_if_missing(folder: Path, link: Path) -> None:
     """Create a link to a folder of installed packages, if that exists and the link does not."""

@@ -194,13 +194,14 @@ def _copy_projects(launch: Launch, parent: Path) -> dict[Path, Path]:
     """Copy the program's projects below `parent`, and return each one's copy. Raises CommandError."""
     copies = {}
     for copy in _plan_copies(launch):
-        # Programs share a copy, unless one needs a large folder that the other's lacks.
-        key = zlib.crc32(b"\0".join(map(os.fsencode, [copy.root, *copy.oversized])))
+        key = zlib.crc32(os.fsencode(copy.root))
         copies[copy.root] = target = parent / f"{key:x}" / (copy.root.name or "root")
         try:
             copy.check_size()
             parent.mkdir(exist_ok=True)
-            if not target.exists():  # another of the run's programs may have made it
+            if target.exists():  # another of the run's programs has made it, and they share its files
+                copy.replace_placeholders(target)
+            else:
                 target.parent.mkdir(exist_ok=True)
                 copy.write(target)
                 for above in copy.root.parents:  # the nearest wins

@@ -300,3 +300,12 @@ def test_a_second_program_gets_its_folder_although_it_was_too_large_for_the_firs
     monkeypatch.setattr(project_copy, "OPTIONAL_LIMIT", project_copy.Limit(1, 1))
     workspace.isolate(launch("python worker.py"), folder)
     assert Path(workspace.isolate(launch("python worker/__main__.py"), folder).argv[1]).is_file()
+
+
+def test_programs_share_the_files_beside_them_although_one_needs_a_large_folder(project, folder, monkeypatch):
+    monkeypatch.setattr(project_copy, "OPTIONAL_LIMIT", project_copy.Limit(1, 1))
+    first = Path(workspace.isolate(launch("python worker.py"), folder).argv[1]).parent
+    (first / "ledger").write_text("billed")
+    (first / "app.yaml").unlink()
+    second = Path(workspace.isolate(launch("python worker/__main__.py"), folder).argv[1]).parents[1]
+    assert (second / "ledger").read_text() == "billed" and not (second / "app.yaml").exists()
