@@ -93,6 +93,8 @@ def test_only_a_program_that_opens_its_own_connections_can_be_kept_from_a_port(t
     assert connects_by_itself(str(tmp_path / "worker"), []) and connects_by_itself("java", ["-jar", "a.jar"])
     assert not connects_by_itself(str(tmp_path / "docker"), [])
     assert not connects_by_itself("java", ["-Dorg.gradle.appname=gradlew", "run"])
+    assert not connects_by_itself("java", ["org.mvndaemon.mvnd.client.DefaultClient"])
+    assert connects_by_itself("java", ["-jar", "mvndemo/target/app.jar"])
 
 
 @pytest.mark.parametrize("is_compressed", [False, True])

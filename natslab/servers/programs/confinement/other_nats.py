@@ -43,6 +43,8 @@ _TOOL_FILES = {
     **dict.fromkeys(("docker", "docker-compose", "podman"), r"(?:docker-)?compose.*\.ya?ml"),
 }
 _RUNTIMES = ("cargo", "dotnet", "go", "java")
+#: What the scripts that start Gradle and the Maven Daemon pass to Java.
+_DAEMON_CLIENT = r"gradle-(?:wrapper|launcher|cli)|org\.gradle\.|org\.mvndaemon\.|-Dmvnd\."
 _SETTINGS_FOLDERS = ("", "config", "src/main/resources")
 _MAX_READ = 256 * 1024  # bytes of each file
 
@@ -84,7 +86,7 @@ def connects_by_itself(path: str, argv: Sequence[str]) -> bool:
     Others, such as docker and Gradle, may have a daemon connect for them. A snap needs privileges to start.
     """
     if os.path.basename(path) in _RUNTIMES:
-        is_client_of_daemon = re.search(r"gradle-(?:wrapper|launcher|cli)|org\.gradle\.|mvnd", " ".join(argv))
+        is_client_of_daemon = re.search(_DAEMON_CLIENT, " ".join(argv))
         return not is_client_of_daemon and os.path.basename(os.path.realpath(path)) != "snap"
     return bool(_search_executable(path, rb"_INBOX"))
 
