@@ -125,6 +125,11 @@ def test_invalid_change_is_refused(go, orders, line, body, facts, snapshot):
     assert_message(refusal(line, body), snapshot, *facts)
 
 
+@pytest.mark.parametrize("kind", ["kv", "object"])
+def test_an_oversized_bucket_is_refused_with_its_own_flag(go, kind):
+    assert "--max-bucket-size" in str(refusal(f"{kind} add BIG --max-bucket-size 1000TB"))
+
+
 def test_a_number_alone_applies_to_the_only_stream(go, orders):
     assert go("stream get 2").data == b"m2"
     assert [message.seq for message in go("stream view 2")] == [1, 2]

@@ -78,10 +78,11 @@ async def _oversized_stream_error(context: Context, error: NatslabError) -> Nats
         remedy = f"raise the limit in a %%natslab conf cell: jetstream {{ {setting}: {-(-size // 2**30)}GB }}"
     else:
         return None
+    is_bucket = str(error.body.get("name")).startswith(("KV_", "OBJ_"))
     return JetStreamError(
         f"There is not enough {kind} for stream {one_line(str(error.body.get('name')))}: its max_bytes is "
         f"{format_size(size)}, but {owner} is limited to {format_size(limit)} (error {error.code}).",
-        f"Lower --max-bytes, or {remedy}",
+        f"Lower {'--max-bucket-size' if is_bucket else '--max-bytes'}, or {remedy}",
         error.code,
         error.status,
         error.description,
