@@ -20,10 +20,14 @@ _DATA_NAME = re.compile(
 _SECRET_REFERENCE = re.compile(r"(?i)(?:existing\w*|pull|tls|certs?)[_-]?secrets?$")
 #: Words with at most a number at their end, so nothing random.
 _RESOURCE_NAME = re.compile(r"[a-z]{1,20}\d{0,4}(?:[.-](?=[a-z\d])[a-z]{0,20}\d{0,4})*")
+#: Common words with a digit inside, which are not random either.
+_ABBREVIATION = re.compile(r"\b(?:k[038]s|e2e|b2[bc]|p2p|m2m|i18n|o11y|neo4j|oauth2(?=[a-z]))")
 _RESOURCE_KINDS = {"tls", "ca", "cert", "certs", "creds", "credentials", "nats"}
 _FENCING_NAME = re.compile(r"(?:(?:old|new|first|last|next|current|stale|my|highest|fence|lease)_?)?[tT]oken")
 _PLACEHOLDER = re.compile(r"(?:<[A-Za-z_ -]+>|(?:YOUR_)?(?:PASSWORD|TOKEN|SECRET|KEY|FILE))`?")
 _EXCEPTION = re.compile(r"[A-Za-z]+(?:Error|Exception)")
+#: How the names of the exceptions begin that a failed login raises.
+_LOGIN_FAILURE = re.compile(r"Auth|Connect|Invalid|Login|Nats|NoServers|OS|Permission|Runtime|Timeout|Value")
 #: The name before a value. In `user:password` and in a URL's query there is none.
 _LABEL = re.compile(
     r"""(?<![\w.?&/-])(?:(?P<flag>--[\w-]+) +|(?P<name>[\w.-]++)(?:\\?["'] *:|: | *:?=) *)"""
@@ -61,7 +65,7 @@ class Lookalikes:
         if classify_name(name) == "unknown":
             is_data = len(value) > _MAX_KEY or _DATA_NAME.search(name)
             return bool(name and is_data and _ENCODED.fullmatch(value)) and not _contains_secret(value)
-        if not _RESOURCE_NAME.fullmatch(value):
+        if not _RESOURCE_NAME.fullmatch(_ABBREVIATION.sub("word", value)):
             return False
         if name == "secret" and "-" in value:
             return self._refers_to_secrets or not _RESOURCE_KINDS.isdisjoint(value.split("-"))
@@ -75,8 +79,14 @@ class Lookalikes:
         if not (label := _LABEL.search(before)):
             return self.is_ordinary("", value)
         name = label["flag"] or label["name"]
-        is_report = self.is_fencing_token(name, value) or _EXCEPTION.fullmatch(value) is not None
+        is_report = self.is_fencing_token(name, value) or _is_reported_exception(before, value)
         return self.is_ordinary(name, value) or (is_report and not label["quote"])
+
+
+def _is_reported_exception(before: str, value: str) -> bool:
+    """Return whether a value is the exception in an output such as `wrong password: RefusedError`."""
+    is_after_phrase = re.search(r"\w [\w-]+: +\Z", before)
+    return bool(_EXCEPTION.fullmatch(value) and (is_after_phrase or _LOGIN_FAILURE.match(value)))
 
 
 def _contains_secret(encoded: str) -> bool:

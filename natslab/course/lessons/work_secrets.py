@@ -41,6 +41,14 @@ _STRONG_CLUE = re.compile(
 _CLASS_CODE = re.compile(r"(?i)(\bclass\s+join\b[^\n]*?[\s\"'])([a-z\d]{4}(?:-[a-z\d]{4}){2})\b")
 _MAGIC_LINE = re.compile(r"(?m)^[ \t]*(?:\w+ *= *)?[%!].*")
 _FENCED_CODE = re.compile(r"(?ms)^([ \t]*(?:```+|~~~+) *(\w*)[^\n]*\n)(.*?)(?=^[ \t]*(?:```|~~~))([^\n]*)")
+#: A command or an assignment with quotes or an expansion, as opposed to a setting such as `name: "value"`.
+_SHELL_LINE = re.compile(
+    r"""(?m)^([ \t]*+(?:\$ )?(?![\w.-]++(?: *[:{]| += | \[\{))[\w./][^\n$`"']*+[$`"'].*)"""
+)
+#: An import, a declaration or a call, which no configuration has outside its comments and strings.
+_PROGRAM_LINE = re.compile(
+    r"""(?m)^[ \t]*+(?:(?:import|from|package|use|using|const|let|var) +[\w{(*]|[^\n#/"']*?(?:\w\(|:=))"""
+)
 #: A notebook's own function with one of these names need not take a password, as a library's does.
 _SIGNATURE = re.compile(r"(?m)^(?:async )?def (login|authenticate|\w*credentials)(\([^()]*\))")
 #: A version or a small number, as in `nkeys==0.2.1` or `first_token = 2`, or a checksum in a lock file.
@@ -157,14 +165,25 @@ class _Masker:
         """Return Markdown without its secrets. Each block of code is searched in its own language."""
         parts, position = [], 0
         for block in _FENCED_CODE.finditer(text):
-            code, label = block[3], block[2].lower()
             parts.append(self.mask(text[position : block.start(3)], "text"))
-            language = _LANGUAGES.get(label, "text") if label else _detect_language(code)
-            code = self.mask(code, language)
-            is_loose = label in ("", "json") or language == "shell"  # such blocks often hold a configuration
-            parts.append(self.mask(code, "text") if is_loose else code)
+            parts.append(self._mask_block(block[3], block[2].lower()))
             position = block.end(3)
         return "".join(parts) + self.mask(text[position:], "text")
+
+    def _mask_block(self, code: str, label: str) -> str:
+        """Return a block of Markdown without its secrets.
+
+        A block of shell or JSON, or one without a label, often has a configuration, so it is also searched as
+        text. What is clearly code is spared that search, which would take its variables for passwords.
+        """
+        language = _LANGUAGES.get(label, "text") if label else _detect_language(code)
+        code = self.mask(code, language)
+        if language == "shell":
+            parts = _SHELL_LINE.split(code)
+            parts[::2] = [self.mask(part, "text") for part in parts[::2]]
+            return "".join(parts)
+        is_ambiguous = not label and language != "text" and not _PROGRAM_LINE.search(code)
+        return self.mask(code, "text") if is_ambiguous or label == "json" else code
 
     def mask_notebook(self, notebook: dict[str, Any]) -> dict[str, Any]:
         """Return a copy of a notebook without secrets in its cells, and without the same ones elsewhere."""

@@ -23,6 +23,8 @@ STARTER = Path(work_secrets.__file__).parents[1] / "challenges/builtin/saas_tena
 
 ORDINARY = {
     "values.yaml": "tls:\n  secret: my-tls\nauth:\n  existingSecret: shop-login\n",
+    "k8s.yaml": "tls:\n  secret: nats-k8s-tls\n  tlsSecret: e2e-tls\n  existingSecret: my-oauth2proxy\n",
+    "report.txt": "token: AuthorizationError\nwrong password: RefusedError\n",
     "fence.ipynb": notebook("write(token=1234)", ["token: 1234\n", "{'wrong token': 'accepted'}\n"]),
     "logo.py": f'key = "logo"\nLOGO = "{PAYLOAD}"\ndata = "{KEY}"',
     "put.sh": f"nats kv put B key --payload {PAYLOAD}",
@@ -58,6 +60,7 @@ def test_ordinary_work_is_unchanged(tmp_path, name):
         ("token = 48291734", "48291734"),
         ('connect(token="1234")', "1234"),
         ('secret = "nats-x7gq92kd41"', "x7gq92kd41"),
+        ('secret = "nats-s3cret"', "s3cret"),
         ('password = "TrialAndError"', "TrialAndError"),
         ('connect(password="123")', "123"),
         ('conf = "authorization { token: 1234 }"', "1234"),
@@ -132,3 +135,43 @@ def test_a_long_data_file_is_parsed_only_near_a_clue(tmp_path, monkeypatch):
     text = json.dumps([*[{"key": "a"}] * 5000, {"name": "DB_PASSWORD", "value": "hunter2"}], indent=1)
     assert mask_secrets(tmp_path, "rows.json", text.encode()).decode() == text.replace("hunter2", "****")
     assert sum(sizes) < 1000
+
+
+@pytest.mark.parametrize(
+    ("label", "code"),
+    [
+        ("bash", 'PASSWORD="$(openssl rand -hex 16)"\npassword=$1\nTOKEN=`cat token`'),
+        ("bash", 'read -s -p "Password: " PASSWORD\necho "Your password: " && read reply'),
+        ("", "import nats\ntoken = lease.token"),
+        ("", "package main\nfunc main() {\n\topts := Options{Password: cfg.Password, Token: tok}\n}"),
+    ],
+)
+def test_code_in_a_block_of_markdown_is_not_read_as_a_configuration(tmp_path, label, code):
+    page = f"```{label}\n{code}\n```\n"
+    assert mask_secrets(tmp_path, "notes.md", page.encode()).decode() == page
+
+
+@pytest.mark.parametrize(
+    ("label", "code"),
+    [
+        ("", "# see login(1)\nport = 4222\npassword = swordfish"),
+        ("bash", 'echo "$A"\npassword: "swordfish"'),
+        ("bash", 'users [{password: "swordfish"}]'),
+    ],
+)
+def test_a_setting_that_resembles_code_is_masked(tmp_path, label, code):
+    page = f"```{label}\n{code}\n```\n"
+    assert mask_secrets(tmp_path, "notes.md", page.encode()).decode() == page.replace("swordfish", "****")
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("nats.conf", "authorization { user: ann, password: TrialAndError }"),
+        ("app.yaml", "user: ann\npassword: TrialAndError\n"),
+        (".env", "PASSWORD=TrialAndError"),
+        ("run.sh", "nats --password TrialAndError pub a b"),
+    ],
+)
+def test_a_password_that_ends_like_an_exception_is_masked(tmp_path, name, text):
+    assert mask_secrets(tmp_path, name, text.encode()).decode() == text.replace("TrialAndError", "****")
