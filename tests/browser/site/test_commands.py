@@ -147,7 +147,12 @@ def test_every_kind_of_mark_answers_a_click(visitor):
     type_all(visitor.open("servers=3&run=natslab+status&v=1"), dict.fromkeys(lines), 1000)
     shown = visitor.root.evaluate(CLICK_ALL)
     for level in (1, 3):
-        visitor.open(f"level={level}").page.locator(ORDER).first.wait_for(state="attached", timeout=SLOW)
+        # A new page would have to start Python again.
+        visitor.root.locator(".pg-levels button").nth(level - 1).click()
+        if level == 1:
+            visitor.button("Discard and go on").click()
+        expect(visitor.root).to_have_attribute("data-level", str(level), timeout=SLOW)
+        visitor.page.locator(ORDER).first.wait_for(state="attached", timeout=SLOW)
         shown |= visitor.root.evaluate(CLICK_ALL)
     assert not [text for text in shown.values() if CRASH.search(text)]
     assert any("%natslab why ORDERS" in text for text in shown.values())
