@@ -11,8 +11,6 @@ from natslab import errors
 from natslab.errors import Cancelled, CommandError, NatslabError
 from tests.kit.shell import ipython
 
-pytestmark = pytest.mark.live
-
 
 def test_error_renders_its_problem_and_hint() -> None:
     e = CommandError("Problem.", "Hint.")

@@ -121,7 +121,6 @@ def test_the_installed_packages_colour_a_traceback(tmp_path):
     assert_colours_tracebacks(sys.executable, tmp_path)
 
 
-@pytest.mark.live
 @pytest.mark.soak
 @pytest.mark.parametrize("name", RECIPES)
 def test_recipe_works(name, source, env, tmp_path, wait_for):
@@ -139,7 +138,6 @@ def test_recipe_works(name, source, env, tmp_path, wait_for):
     run(script, tmp_path, env)
 
 
-@pytest.mark.live
 @pytest.mark.soak
 def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_path, wait_for):
     run(f"git clone -q --depth 1 {repository.as_uri()} clone", tmp_path, env)
@@ -160,7 +158,6 @@ def test_a_release_passes_its_check_only_under_its_own_tag(env, tmp_path):
     run(f"! .ci/check-release v0.0.1 && .ci/check-release v{natslab.__version__}", checkout, env)
 
 
-@pytest.mark.live
 @pytest.mark.soak
 @pytest.mark.parametrize("extras", ["", "--extra lab", "--all-extras"])
 def test_intel_macs_need_no_compiler(extras, env, tmp_path):

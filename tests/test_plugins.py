@@ -70,8 +70,10 @@ LAB_FIXTURE = "@pytest.fixture\ndef lab():\n    with natslab.Lab.start() as lab:
 @pytest.mark.slow
 def test_a_test_that_exceeds_its_tier_fails(tmp_path):
     shared = LAB_FIXTURE.replace("fixture", "fixture(scope='module')")
+    other = shared.replace("def lab", "def other")
     allowed = {
         "plain": "def test(): dict(ack_wait=1)",
+        "beside_a_server": f"{other}def test_first(other): pass\ndef test(): dict(ack_wait=1)",
         "shared": f"{shared}def test(lab): lab.run('pub a b --timeout 30s')",
         "fresh": f"{LAB_FIXTURE}@pytest.mark.lab(fresh=True)\ndef test(lab): pass",
         "marked": "@pytest.mark.slow\ndef test(): subprocess.run(['true']); time.sleep(0.01)",
@@ -80,27 +82,22 @@ def test_a_test_that_exceeds_its_tier_fails(tmp_path):
     too_slow = {
         "own_lab": f"{LAB_FIXTURE}def test(lab): pass",
         "own_server": "def test(): natslab.Lab.start().down()",
-        "two_servers": f"{shared}{shared.replace('def lab', 'def other')}def test(lab, other): pass",
+        "two_servers": f"{shared}{other}def test(lab, other): pass",
         "caught": "def test():\n    try: os.system('touch ran')\n    except Exception: pass",
         "setup": "@pytest.fixture(scope='module')\ndef child(): os.system('true')\ndef test(child): pass",
-        "live": "@pytest.mark.live\ndef test(): subprocess.run(['true'])",
+        "process": "def test(): subprocess.run(['true'])",
         "fault": f"{shared}def test(lab): lab.server('n1').freeze()",
         "killed_client": f"{shared}def test(lab): lab.run('sub a --as app'); lab.kill_client('app')",
         "program": "from tests.plugins.missing_programs import require\ndef test(): require('fish')",
         "sleep": "def test(): time.sleep(0.01)",
         "timer": f"{shared}def test(lab): lab.run('pub a b --timeout 1s')",
+        "other_timer": f"{other}def test(other): other.run('pub a b --timeout 1s')",
     }
-    unmarked = f"{shared.replace('def lab', 'def other')}def test(other): pass"
-    not_live = {"a_before_the_supervisor": unmarked, "z_after_the_supervisor": unmarked}
-    problems = run_pytest(tmp_path, allowed | too_slow | not_live, ["tiers"])
+    problems = run_pytest(tmp_path, allowed | too_slow, ["tiers"])
     advice = {
         name: re.findall(r"Add @pytest.mark.(\w+)", text)[-1:] or text for name, text in problems.items()
     }
-    assert advice == (
-        dict.fromkeys(allowed, "")
-        | {name: ["slow"] for name in too_slow}
-        | {name: ["live"] for name in not_live}
-    )
+    assert advice == dict.fromkeys(allowed, "") | {name: ["slow"] for name in too_slow}
     assert not (tmp_path / "ran").exists()
 
 

@@ -20,8 +20,6 @@ from tests.clients.client_lab import Lab, box, in_lab
 from tests.kit.refusals import raises
 from tests.kit.waiting import TIMEOUT, until
 
-pytestmark = pytest.mark.live
-
 
 @pytest.mark.slow
 def test_client_lifecycle_is_reported_in_order() -> None:

@@ -26,8 +26,6 @@ from tests.kit.streams import go as run
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 
 def stream(name: str = "{S}", **spec: Any) -> dict[str, Any]:
     return resource("Stream", **{"name": name, "subjects": [name.lower() + ".>"], "storage": "file", **spec})

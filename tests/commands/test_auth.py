@@ -62,7 +62,6 @@ def push_account(server: str, account: str = "TEAM") -> None:
     assert [state for _, state in result.rows] == ["updated"]
 
 
-@pytest.mark.live
 def test_server_enforces_user_permissions(server: str) -> None:
     go("auth user add eve TEAM --pub-allow 'orders.>' --sub-allow '_INBOX.>' --credential eve.creds")
     assert go(f"rtt 1 {server} --creds eve.creds").times
@@ -70,7 +69,6 @@ def test_server_enforces_user_permissions(server: str) -> None:
     refused(f"pub bills.new hi {server} --creds eve.creds", ClientError, "publish", "bills.new")
 
 
-@pytest.mark.live
 def test_server_enforces_role_permissions(server: str) -> None:
     go("auth account keys add TEAM sensor --pub-allow 'telemetry.{{name()}}.>'")
     push_account(server)
@@ -93,7 +91,6 @@ def test_expired_and_revoked_users_are_rejected(server: str, wait_for: Callable[
     assert _refused(f"rtt {server} --creds old.creds")
 
 
-@pytest.mark.live
 def test_removed_user_can_be_revoked_by_its_public_key(server: str) -> None:
     go("auth user add gone TEAM --credential gone.creds")
     key = go("auth user info gone TEAM").json()["sub"]
@@ -113,7 +110,6 @@ def _refused(line: str) -> bool:
     return False
 
 
-@pytest.mark.live
 def test_imported_subject_crosses_accounts(server: str) -> None:
     go("auth account exports add weather 'weather.>' TEAM --description 'what it is like'")
     go("auth account imports add w 'weather.>' OTHER --local 'w.>'")
@@ -128,7 +124,6 @@ def test_imported_subject_crosses_accounts(server: str) -> None:
     assert go("auth account imports ls OTHER").rows == [["w", "stream", "TEAM", "w.>", "weather.>"]]
 
 
-@pytest.mark.live
 def test_pushed_limits_and_mappings_reach_the_server(server: str, snapshot) -> None:
     go("auth account edit TEAM --connections 7 --js-streams 3 --tags Blue")
     go("auth account mappings add TEAM old.name new.name")
@@ -245,7 +240,6 @@ def test_push_without_operator_mode_suggests_auth_jwt(home: Path) -> None:
         parse("natslab down").run()
 
 
-@pytest.mark.live
 def test_a_push_that_a_server_refuses_fails(server: str) -> None:
     go("auth account add INVALID --operator LAB")
     account = find_operator("LAB").account("INVALID")

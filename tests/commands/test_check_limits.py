@@ -103,7 +103,6 @@ def server(tmp_path_factory):
         yield flags
 
 
-@pytest.mark.live
 def test_limits_of_a_real_server(server):
     go(f"pub clock {int(time.time()) - 7200} -J {server}")
     system = "--user sys --password p"

@@ -22,8 +22,6 @@ from tests.kit.refusals import refused
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 
 def conf(body, words=""):
     return parse(f"natslab conf {words}", body=body).run()

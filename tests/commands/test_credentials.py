@@ -119,7 +119,6 @@ def test_passwords_survive_encoding_and_never_show():
         assert "QQ" not in shown and "ZZ" not in shown, raw
 
 
-@pytest.mark.live
 @pytest.mark.parametrize(
     ("context", "variables", "flags", "user"),
     [
@@ -158,7 +157,6 @@ def test_precedence_and_locations(server, monkeypatch, capsys, context, variable
     assert json.loads(capsys.readouterr().out)["data"]["user"] == user
 
 
-@pytest.mark.live
 @pytest.mark.parametrize("flags", ["--user ann --password env://SECRET", "--nkey user.nk"])
 @pytest.mark.parametrize("default", ["context", "NATS_URL", "NATS_USER"])
 def test_typed_credentials_replace_inherited_ones(server, monkeypatch, capsys, default, flags):
@@ -220,7 +218,6 @@ def test_token_in_a_url(tmp_path):
         assert "lab" not in refusal(f"pub a b -s other@{server.address}").hint
 
 
-@pytest.mark.live
 def test_an_overridden_flag_is_reported(server):
     assert "--nkey" in repr(go(f"pub a b -s bob:pw@{server.address} --nkey user.nk"))
     assert "--nkey" in repr(go(f"natslab attach bob:pw@{server.address} --nkey user.nk"))
@@ -249,14 +246,12 @@ def test_a_token_in_the_target_of_attach_is_not_recorded():
     assert parse("pub metrics ann@example.org").line.endswith("ann@example.org")
 
 
-@pytest.mark.live
 def test_misplaced_secrets_are_not_printed(server, snapshot):
     assert SEED not in repr(go(f"context add shop -s {server.address} --nkey {SEED}"))
     error = refusal(f"rtt -s {server.address} --socks-proxy socks5://127.0.0.1:{server.port}/s3cret@host")
     assert "s3cret" not in str(error) and stable(error) == snapshot
 
 
-@pytest.mark.live
 def test_a_saved_path_keeps_its_variable(server, monkeypatch):
     Path("$SYS.nk").write_text(SEED)
     go(f"context add variable -s {server.address} --nkey '$HOME/user.nk'")
@@ -265,7 +260,6 @@ def test_a_saved_path_keeps_its_variable(server, monkeypatch):
     assert user_seen("--context variable") == user_seen("--context literal") == keys.public_key(SEED)
 
 
-@pytest.mark.live
 @pytest.mark.parametrize(
     ("fields", "named"),
     [
@@ -290,7 +284,6 @@ def test_unusable_contexts_are_refused_by_name(server, fields, named):
     assert named in go("context validate shop").rows[0][1]
 
 
-@pytest.mark.live
 def test_damaged_context_does_not_affect_others(server):
     write_context(url=f"bob:pw@{server.address}")
     write_context("deep")
@@ -376,7 +369,6 @@ def test_a_reconnect_goes_through_the_proxy(tmp_path, proxy):  # noqa: F811
     assert len(socks.asked) > 1 and set(socks.asked) == {("inside", first.port)}
 
 
-@pytest.mark.live
 def test_an_encrypted_key_is_named(server, tls):
     key = serialization.load_pem_private_key(Path("server.pem").read_bytes(), None)
     encryption = serialization.BestAvailableEncryption(b"sesame")

@@ -233,7 +233,6 @@ class TestErrorCodes:
             go("errors ls '('")
 
 
-@pytest.mark.live
 @pytest.mark.parametrize(("storage", "limit"), [("file", "1.0 GiB"), ("memory", "256 MiB")])
 def test_a_stream_larger_than_the_server_names_the_limit(lab, storage, limit):
     with pytest.raises(ClientError) as caught:

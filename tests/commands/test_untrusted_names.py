@@ -18,8 +18,6 @@ from natslab.loop import run
 from tests.kit.foreign import Foreign, go
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
-
 CONTROLS = "\x1b]0;x\x07\x9b2J\u202e\x08"  # allowed even in subjects and stream names
 NAME = f"odd{CONTROLS}"
 TEXT = f"odd{CONTROLS}\rFORGED\nFORGED\u2028|'\"="

@@ -28,8 +28,6 @@ from tests.kit.standalone import Standalone
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.plugins.missing_programs import require
 
-pytestmark = pytest.mark.live
-
 CONFIG = """
 debug: true
 max_payload: 2048

@@ -17,8 +17,6 @@ from tests.kit.deployment import Deployment
 from tests.kit.foreign import PASSWORD
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
-
 
 def run(line):
     return natslab.commands.parse(line).run()

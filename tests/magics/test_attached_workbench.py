@@ -22,8 +22,6 @@ from tests.magics.panels import Comm, a_hub, opened
 
 # ruff: noqa: F811  (the fixture)
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture
 def hub():

@@ -17,8 +17,6 @@ from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
 from tests.kit.waiting import wait_until
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture(scope="module")
 def busy(shared: Lab) -> None:

@@ -14,8 +14,6 @@ from tests.kit.shell import ipython
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 
 class Interrupted:
     def __repr__(self) -> str:

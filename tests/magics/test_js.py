@@ -20,8 +20,6 @@ from natslab.magics import register
 from tests.kit.shell import ipython
 from tests.manual import ROOT
 
-pytestmark = pytest.mark.live
-
 
 class Shell:
     """An IPython shell that raises the errors of cells and records their display outputs."""

@@ -12,8 +12,6 @@ from natslab.errors import CommandError, LabError, NatslabError, NotProved
 from tests.kit.shell import ipython
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture(scope="module")
 def ip() -> Iterator[Any]:

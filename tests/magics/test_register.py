@@ -21,8 +21,6 @@ from natslab.runtime.lab import current
 from natslab.runtime.session import current_session
 from tests.kit.shell import WITHOUT_HISTORY, ipython
 
-pytestmark = pytest.mark.live
-
 ROOT = Path(__file__).parents[2]
 
 

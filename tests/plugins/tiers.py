@@ -1,8 +1,8 @@
-"""Hold each test to its tier; docs/tests.md says which make target runs which.
+"""Divide the tests into fast and slow ones; docs/tests.md says which make target runs which.
 
-An unmarked test starts no process. A `live` test may use one server that a fixture of its file has started.
-Only a `slow` test may start other processes, need an optional program, inject a fault, sleep or set a short
-timer. A test that does more than its marker allows fails, even if the code under test catches the error.
+An unmarked test may use one server that a fixture of its file has started. Only a `slow` test may start
+other processes, need an optional program, inject a fault, sleep or set a short timer. An unmarked test that
+does so fails, even if the code under test catches the error.
 """
 
 import functools
@@ -18,7 +18,7 @@ from natslab.servers.process.supervisor import Supervisor
 from tests.plugins import timers
 
 TESTS = Path(__file__).parents[1]
-LIVE_FIXTURES = {"lab", "shared"}
+LAB_FIXTURES = {"lab", "shared"}
 SLOW_FIXTURES = {"fleet", "deployment", "nats_lab"}
 SLOW_FOLDERS = (f"{TESTS}/benchmarks/", f"{TESTS}/browser/")
 SLOW_MARKERS = {"slow", "soak", "alone"}
@@ -42,35 +42,33 @@ SLOWEST = (
 class Guard:
     """The state and tier violations of the running test, if it is not marked `slow`."""
 
-    is_live: bool
-    in_shared_fixture: bool = False
     has_server: bool = False
     offences: list = field(default_factory=list)
 
 
 _guard = None
+#: The file and name of the module-scoped fixture that is being set up, and of those that started a server.
+_shared_fixture = None
+_server_fixtures = set()
 
 
-def require_slow(action, marker="slow"):
+def require_slow(action):
     """Fail the running test unless it is marked `slow`. `action` completes the sentence "This test ..."."""
     if _guard is not None:
-        _guard.offences.append(f"Add @pytest.mark.{marker}, because this test {action[:200]}")
+        _guard.offences.append(f"Add @pytest.mark.slow, because this test {action[:200]}")
         raise RuntimeError(_guard.offences[-1])
 
 
 def _check_start(command):
     """Allow only a shared fixture's first server, and the checks of its binary and configuration."""
-    if _guard is None:
-        return
-    if "supervisor_child" in command:  # there is one for all tests, and the first that needs it starts it
-        if not _guard.is_live:
-            require_slow("needs the supervisor", "live")
-        return
     is_server = "--ports_file_dir" in command
-    if not (_guard.in_shared_fixture and "nats-server" in command) or (is_server and _guard.has_server):
+    if is_server:
+        _server_fixtures.add(_shared_fixture)
+    # There is one supervisor for all tests, and the first that needs it starts it.
+    if _guard is None or "supervisor_child" in command:
+        return
+    if not (_shared_fixture and "nats-server" in command) or (is_server and _guard.has_server):
         require_slow(f"starts {command}")
-    if not _guard.is_live:
-        require_slow("uses a shared server", "live")
     _guard.has_server |= is_server
 
 
@@ -109,7 +107,7 @@ def _has_large_or_fresh_lab(item):
 
 def pytest_itemcollected(item):
     fixtures = getattr(item, "fixturenames", ())
-    has_lab = LIVE_FIXTURES.intersection(fixtures)
+    has_lab = LAB_FIXTURES.intersection(fixtures)
     is_slow = (
         SLOW_FIXTURES.intersection(fixtures)
         or SLOW_MARKERS.intersection(mark.name for mark in item.iter_markers())
@@ -118,8 +116,6 @@ def pytest_itemcollected(item):
     )
     if is_slow:
         item.add_marker("slow")
-    if is_slow or has_lab:
-        item.add_marker("live")
 
 
 def pytest_collection_modifyitems(config, items):
@@ -128,14 +124,14 @@ def pytest_collection_modifyitems(config, items):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_fixture_setup(fixturedef):
-    if (guard := _guard) is None:
-        return (yield)
-    before, guard.in_shared_fixture = guard.in_shared_fixture, fixturedef.scope == "module"
+def pytest_fixture_setup(fixturedef, request):
+    global _shared_fixture
+    before = _shared_fixture
+    _shared_fixture = (request.path, fixturedef.argname) if fixturedef.scope == "module" else None
     try:
         return (yield)
     finally:
-        guard.in_shared_fixture = before
+        _shared_fixture = before
 
 
 @pytest.hookimpl(wrapper=True)
@@ -143,7 +139,7 @@ def pytest_runtest_call(item):
     global _guard
     if not isinstance(item, pytest.Function) or item.get_closest_marker("slow"):  # or a lesson's cell
         return (yield)
-    guard = _guard = Guard(is_live=bool(item.get_closest_marker("live")))
+    guard = _guard = Guard()
     try:
         return (yield)
     finally:
@@ -161,6 +157,8 @@ def pytest_pyfunc_call(pyfuncitem):
     if _guard is None:
         return
     test = pyfuncitem.path, pyfuncitem.originalname
+    names = pyfuncitem.fixturenames
+    has_server = any(name in LAB_FIXTURES or (pyfuncitem.path, name) in _server_fixtures for name in names)
     # Without a server, a duration is only data.
-    if timer := timers.find_sleep(*test) or (_guard.is_live and timers.find_short_timer(*test)):
+    if timer := timers.find_sleep(*test) or (has_server and timers.find_short_timer(*test)):
         require_slow(f"depends on the clock: {timer}")

@@ -26,8 +26,6 @@ from tests.released.checks import (
     terminal,
 )
 
-pytestmark = pytest.mark.live
-
 SAMPLES = RELEASED / "40e101f"
 FACTS = read_json(SAMPLES / "facts.json")
 SCENARIO, WORKER = "application/scenario.py", [sys.executable, "application/worker.py"]

@@ -16,8 +16,6 @@ from natslab.servers.config.topology import LabOptions, Topology
 from natslab.servers.process.ports import free_port
 from tests.kit.streams import go
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture
 def labs():

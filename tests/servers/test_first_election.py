@@ -16,8 +16,6 @@ from natslab.servers.proxy.gate import StartGate
 from natslab.servers.proxy.relay import Relay
 from tests.kit.waiting import wait_until
 
-pytestmark = pytest.mark.live
-
 
 def campaigning(fleet: Fleet) -> list[str]:
     """Return the servers that bootstrapped the meta group, which makes them campaign early."""

@@ -17,8 +17,6 @@ from natslab.servers.cluster.system_connections import REQUEST_TIMEOUT
 from natslab.servers.config.topology import single
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
-
 WaitFor = Callable[..., float]
 
 

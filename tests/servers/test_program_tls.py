@@ -16,8 +16,6 @@ from tests.kit.sample_programs import ECHO, RawClient
 from tests.kit.waiting import wait_until
 from tests.servers.test_program_proxy import recorded
 
-pytestmark = pytest.mark.live
-
 
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["tls", "mutual", "tls_first"])

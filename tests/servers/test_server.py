@@ -25,8 +25,6 @@ from natslab.servers.process.server import StateChange
 from tests.kit.disk import full_disk
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
-
 WaitFor = Callable[..., float]
 
 

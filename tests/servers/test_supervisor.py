@@ -20,8 +20,6 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from natslab.servers.process.supervisor import Supervisor, supervisor
 
-pytestmark = pytest.mark.live
-
 OWNER = """
 import json, os, sys, time
 from natslab.loop import run

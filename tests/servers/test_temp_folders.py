@@ -13,8 +13,6 @@ from natslab.errors import ServerError
 from natslab.loop import run
 from natslab.servers.process.supervisor import Supervisor, supervisor
 
-pytestmark = pytest.mark.live
-
 
 def abandon(base):
     """Return a folder as a killed supervisor leaves it."""

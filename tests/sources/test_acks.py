@@ -18,8 +18,6 @@ from natslab.tape.event import Ack, Deliver, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
 
-pytestmark = pytest.mark.live
-
 BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY], ids=["file", "memory"])
 
 

@@ -25,8 +25,6 @@ from natslab.tools.explorer.scenario import Scenario
 from tests.kit.capstones import Solution
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
-
 WORKER = "python worker.py"
 
 

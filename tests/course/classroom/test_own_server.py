@@ -32,8 +32,6 @@ from tests.kit.foreign import go, until
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture
 def configure(tmp_path):

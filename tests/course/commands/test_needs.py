@@ -14,8 +14,6 @@ from natslab.errors import CommandError, ServerError
 from natslab.tools.peers import catalogue, rabbitmq
 from tests.kit.shell import ipython
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture(scope="module")
 def ip():

@@ -17,8 +17,6 @@ from natslab.tape.event import Mark
 from tests.course.practice_systems.reference import diagnose
 from tests.kit.foreign import go, until
 
-pytestmark = pytest.mark.live
-
 SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)}
 
 

@@ -15,8 +15,6 @@ from natslab.operations.deployment.importing.yaml_scalars import Loader
 from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
 
-pytestmark = pytest.mark.live
-
 NAMES = ["VA", "VB", "VC", "vd", "V_5"]
 TEXTS = [
     "tea",

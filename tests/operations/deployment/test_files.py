@@ -13,8 +13,6 @@ from natslab.operations.deployment.importing.definition import NOT_IN_LAB
 from natslab.operations.deployment.importing.flags import parse_flags
 from natslab.servers.process import binary
 
-pytestmark = pytest.mark.live
-
 SECRET = "hunter2"
 
 

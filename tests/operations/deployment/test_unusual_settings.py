@@ -10,8 +10,6 @@ from tests.kit.refusals import raises
 from tests.kit.wording import mentions
 from tests.operations.deployment.test_files import compose, settings_of
 
-pytestmark = pytest.mark.live
-
 
 def member(write, name, peer, more=""):
     """Write the configuration of a server of the cluster C, with a route to `peer`."""

@@ -15,8 +15,6 @@ from tests.kit.wording import mentions
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import add_stream, expect
 
-pytestmark = pytest.mark.live
-
 
 def streams_folder(deployment, server="e1"):
     return deployment.folder / server / "jetstream/SHOP/streams"

@@ -11,8 +11,6 @@ from tests.kit import troubles
 from tests.kit.foreign import Foreign, go, until
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
-
 
 @pytest.fixture(autouse=True)
 def sooner(monkeypatch):

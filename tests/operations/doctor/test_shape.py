@@ -9,8 +9,6 @@ from tests.kit.wording import mentions
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, expect
 
-pytestmark = pytest.mark.live
-
 
 def attach_to_all(deployment, names, system="watcher"):
     def urls(user):

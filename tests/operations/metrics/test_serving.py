@@ -12,8 +12,6 @@ from natslab import ClientError, CommandError
 from tests.kit import foreign
 from tests.operations.metrics.prometheus import get
 
-pytestmark = pytest.mark.live
-
 
 def test_values_match_the_server_and_names_are_escaped(go):
     go("js stream add '<i' --subjects s --defaults")

@@ -9,8 +9,6 @@ from tests.kit.deployment import Deployment
 from tests.kit.foreign import until
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 JSZ = {"accounts": True, "streams": True, "consumer": True}
 EDGE = {"server_name": "edge"}
 

@@ -40,8 +40,6 @@ from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
 
-pytestmark = pytest.mark.live
-
 
 @pytest.mark.slow
 def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tmp_path):

@@ -10,7 +10,7 @@ import pytest
 import natslab
 from tests.kit.wording import mentions
 
-pytestmark = [pytest.mark.soak, pytest.mark.live, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
 
 PROGRAMS = Path(__file__).parents[2] / "data" / "real-packages"
 TASKIQ_PACKAGES = ["taskiq==0.13.0", "taskiq-nats==0.7.0"]

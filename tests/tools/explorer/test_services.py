@@ -13,8 +13,6 @@ from natslab.servers.process.ports import free_port
 from tests.kit.sample_programs import PRELUDE, PULL, RECORD, REPEATS_WORK, command, labels, source
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
-
 BILLING = """
 js = nc.jetstream()
 await js.add_stream(name="ORDERS", subjects=["orders"], max_bytes=2**33)

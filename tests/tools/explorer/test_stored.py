@@ -48,7 +48,6 @@ def test_secret_in_a_missing_message_is_masked():
     assert "TOKEN" in text and "4711" not in text
 
 
-@pytest.mark.live
 def test_work_queue_counts_what_it_has_removed_and_ignored_subjects_are_left_out(nats_lab):
     async def read():
         client = await nats_lab.client("shop")

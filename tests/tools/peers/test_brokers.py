@@ -18,8 +18,6 @@ from natslab.tools.peers.redis import start_redis
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 
-pytestmark = pytest.mark.live
-
 DEFINITIONS = {
     "vhosts": [{"name": "my shop"}],
     "users": [{"name": "guest", "password": "guest", "tags": "administrator"}],
