@@ -31,7 +31,7 @@ MIME = "application/vnd.natslab.card+json"
 
 
 class CardWidget(anywidget.AnyWidget):
-    """An interactive card, such as a bet, whose HTML is replaced after each click.
+    """An interactive card, such as a prediction, whose HTML is replaced after each click.
 
     Parameters
     ----------

@@ -998,8 +998,8 @@ class Lab(metaclass=_LabType):
     def mark(self, what: Literal["run", "fault", "check", "bet"], text: str = "", ok: bool = True) -> None:
         """Append a `Mark` event to the tape, without waiting.
 
-        `what` is its kind: a command that ran, a fault, a check or a bet. `text` describes it, and `ok` is
-        whether it succeeded.
+        `what` is its kind: a command that ran, a fault, a check or a prediction ("bet"). `text`
+        describes it, and `ok` is whether it succeeded.
         """
         self.hub.activity.record()
         event = Mark(what=what, text=text, ok=ok, t=self.tape.now(), source="lab")

@@ -33,7 +33,7 @@ T = TypeVar("T")
 
 
 class Session:
-    """At most one lab and one attached NATS, with the jobs, bets and tasks that commands left behind.
+    """At most one lab and one attached NATS, with the jobs, predictions and tasks that commands left behind.
 
     Attributes
     ----------

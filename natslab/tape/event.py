@@ -626,7 +626,7 @@ class Mark(Base, tag="mark", kw_only=True, omit_defaults=True):
 
     Attributes
     ----------
-    what: its kind: a command that ran, a fault, a check or a bet.
+    what: its kind: a command that ran, a fault, a check or a prediction ("bet").
     text: the command, or a description.
     ok: whether it succeeded.
     """

@@ -18,7 +18,7 @@ from natslab.course.classroom.learner import Learner
 from natslab.course.classroom.ticket import Ticket
 from natslab.course.classroom.ticket import write as write_ticket
 from natslab.course.commands.class_cards import VOTES_ACTION
-from natslab.course.lessons import bets
+from natslab.course.lessons import predictions
 from natslab.loop import loop
 from natslab.loop import run as run_on_loop
 from tests.benchmarks.measure import ROOT, Row, at_most, environment
@@ -39,7 +39,7 @@ def attend(urls: str, ca: str, code: str) -> None:
         run_on_loop(learners[-1].connect())
         run_on_loop(_start(learners[-1]))
     for name in sys.stdin:
-        prediction = bets.parse_bet(name.strip(), QUESTION)
+        prediction = predictions.parse_prediction(name.strip(), QUESTION)
         prediction.choose("5")
         for learner in learners:
             learner.vote(prediction)
@@ -78,7 +78,7 @@ def run() -> list[Row]:
                 servers.stop(failing)
             while f"{LEARNERS} of {LEARNERS} voted" not in chart.html and time.perf_counter() - began < 30:
                 time.sleep(0.005)
-            return time.perf_counter() - began, LEARNERS - teacher.roster.tally(card.bet).voted
+            return time.perf_counter() - began, LEARNERS - teacher.roster.tally(card.prediction).voted
 
         delays = [vote(f"round{number}")[0] for number in range(ROUNDS)]
         recovery, lost = vote("failure", failing=servers.name_of(teacher.client))

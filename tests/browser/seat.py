@@ -4,7 +4,7 @@ import json
 
 from playwright.sync_api import expect
 
-from natslab.course.lessons import bets, editions, lessons
+from natslab.course.lessons import editions, lessons, predictions
 from tests.browser.jupyter import next_notebook, open_notebook
 from tests.browser.reader import ACTIVE, CARD, CELL_TIMEOUT, ERRORS, FINISHED, LAPTOP
 
@@ -31,7 +31,7 @@ _IS_LAST = "() => lesson.content.activeCellIndex === lesson.content.widgets.leng
 class Seat:
     """Runs `command` in a scratch notebook, and chooses the option `choice` in every prediction.
 
-    `guesses` has those options by lesson number and bet.
+    `guesses` has those options by lesson number and prediction.
     """
 
     def __init__(self, browser, jupyter, command, choice):
@@ -86,7 +86,7 @@ class Seat:
 
     def _guess(self, cell):
         header, _, body = cell["source"].partition("%%natslab predict")[2].partition("\n")
-        options = bets.parse_bet("bet", body).options
+        options = predictions.parse_prediction("bet", body).options
         card = self.cell(cell["id"]).locator(".natslab-prediction")
         guess = options[self.choice % len(options)] if options else str(self.choice)
         if options:

@@ -1,4 +1,4 @@
-"""Bet and check cards in JupyterLab: mouse and keyboard input, and the answer that is shown."""
+"""Prediction and check cards in JupyterLab: mouse and keyboard input, and the answer that is shown."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from natslab.course.lessons import progress
 from natslab.course.lessons.progress import Record
 from tests.browser.jupyter import READY, Jupyter, Notebook
 
-BET = "%%natslab predict copies\nHow many copies leave the server?\n- 1\n- 5"
+PREDICTION = "%%natslab predict copies\nHow many copies leave the server?\n- 1\n- 5"
 ANSWER = "%%natslab answer copies 5\nThe server sent {}.\n1: The publisher sends one."
 CHECK = "%%natslab check n\nassert n == 1, 'n is not 1'\n# hint: type n = 1"
 PROOF = "%%natslab proves One is one.\nassert 1 == 1"
 
 
 @pytest.mark.gate
-def test_bet_check_hint_and_proof_cards_work(notebook: Callable[..., Notebook]) -> None:
-    cells = ["%load_ext natslab", BET, "n = 2", ANSWER, CHECK, "n = 1", CHECK, PROOF]
+def test_prediction_check_hint_and_proof_cards_work(notebook: Callable[..., Notebook]) -> None:
+    cells = ["%load_ext natslab", PREDICTION, "n = 2", ANSWER, CHECK, "n = 1", CHECK, PROOF]
     one = notebook("cards.ipynb", cells)
     cards = one.page.locator(".nl-card")
     one.run(0)
@@ -72,9 +72,9 @@ def test_recall_card_reveals_and_skips_by_keyboard(
     assert one.faults == []
 
 
-def test_keys_typed_before_the_bet_card_renders_count(notebook: Callable[..., Notebook]) -> None:
+def test_keys_typed_before_the_prediction_card_renders_count(notebook: Callable[..., Notebook]) -> None:
     typed = "%%natslab predict n\nHow many?"
-    one = notebook("early.ipynb", ["%load_ext natslab", BET, typed, "1 + 1"])
+    one = notebook("early.ipynb", ["%load_ext natslab", PREDICTION, typed, "1 + 1"])
     one.run(0)
     page, cards = one.page, one.page.locator(".nl-card:visible")
     one.cell(1).locator(".jp-InputPrompt").click()
@@ -92,10 +92,10 @@ def test_keys_typed_before_the_bet_card_renders_count(notebook: Callable[..., No
 HERE = "() => window.jupyterapp.shell.currentWidget.content.activeCellIndex"
 
 
-def test_bet_keeps_keyboard_flow_and_survives_reopening(notebook: Callable[..., Notebook]) -> None:
+def test_prediction_keeps_keyboard_flow_and_survives_reopening(notebook: Callable[..., Notebook]) -> None:
     cells = [
         "%load_ext natslab\n%natslab up\nimport natslab\nrouting = natslab.current().view('routing')",
-        BET,
+        PREDICTION,
         "%nats pub a b",
         "%%natslab answer copies {=len(routing.state.last.receivers)}\nIt sent {}.",
         "%natslab view routing",
@@ -104,7 +104,7 @@ def test_bet_keeps_keyboard_flow_and_survives_reopening(notebook: Callable[..., 
     page, cards = one.page, one.page.locator(".nl-card:visible")
     one.run(0)
     one.run(1)
-    # A click selects the next cell. A digit typed there changes the bet instead of making a heading.
+    # A click selects the next cell. A digit typed there changes the prediction instead of making a heading.
     five = cards.first.get_by_role("button", name="5", exact=True)
     five.click()
     page.wait_for_function(f"() => ({HERE})() === 2")

@@ -294,7 +294,7 @@ def test_page_replaces_widgets_with_their_static_output() -> None:
     assert "the words" in text and "model_id" not in text
 
 
-def test_page_shows_a_bet_card_but_not_its_source() -> None:
+def test_page_shows_a_prediction_card_but_not_its_source() -> None:
     made: Any = nbformat.v4.new_notebook()  # type: ignore[no-untyped-call]
     cell: Any = nbformat.v4.new_code_cell("%%natslab answer copies 5\n1: no")  # type: ignore[no-untyped-call]
     cell.outputs = [nbformat.v4.new_output("display_data", data={"text/plain": "the card"})]  # type: ignore[no-untyped-call]

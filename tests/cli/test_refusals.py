@@ -11,7 +11,7 @@ from nbformat.v4 import new_code_cell, new_notebook
 from natslab.course.lessons import lessons, progress
 from tests.kit.wording import mentions, stable
 
-BET = "%%natslab predict twice\nHow many?\n- 1\n- 2"
+PREDICTION = "%%natslab predict twice\nHow many?\n- 1\n- 2"
 
 
 def write(name, *sources):
@@ -33,7 +33,7 @@ def write(name, *sources):
 def test_unusable_input_is_refused(typed, command, snapshot):
     Path("empty.ipynb").write_text(" \n")
     Path("conflict.ipynb").write_text('<<<<<<< HEAD\n{"cells": []}\n=======\n{}\n>>>>>>> main\n')
-    write("60-twice.ipynb", BET, BET)
+    write("60-twice.ipynb", PREDICTION, PREDICTION)
     write("plain.ipynb", "1")
     Path("copy").mkdir()
     shutil.copy("plain.ipynb", "copy")

@@ -1,4 +1,4 @@
-"""A simulated learner: runs a copy of a lesson in a real kernel, places bets, solves tasks, and saves."""
+"""A simulated learner: runs a copy of a lesson in a real kernel, predicts, solves tasks, and saves."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from jupyter_client import KernelManager
 from nbclient import NotebookClient
 
 from natslab.course.authoring import nbval_marks
-from natslab.course.lessons import bets, editions, lessons
+from natslab.course.lessons import editions, lessons, predictions
 from natslab.course.lessons.sections import sections
 
 WIDGET = "application/vnd.jupyter.widget-view+json"
@@ -21,11 +21,11 @@ WIDGET = "application/vnd.jupyter.widget-view+json"
 
 @dataclass
 class Learner:
-    """Plays lessons. Whatever it chooses, every proof must pass and every bet must get its stored answer."""
+    """Plays lessons. Whatever it chooses, each proof must pass and each prediction get its stored answer."""
 
     folder: Path
     tries: tuple[str, ...] = ("right",)  # at each task, in order: "wrong" or "right"
-    option: int = 0  # the option to choose in each bet
+    option: int = 0  # the option to choose in each prediction
     python: Path = Path(sys.executable)
 
     def play(self, name: str, skip: Collection[str]) -> None:
@@ -51,7 +51,7 @@ class Learner:
                 elif not gap and not nbval_marks.is_skipped(cell):  # `_solve` runs those after a gap
                     _run(client, number)
                     if editions.source_of(cell).startswith("%%natslab predict"):
-                        self._bet(client, cell)
+                        self._prediction(client, cell)
                     elif cell.id in places:
                         _as_stored(cell, authors[places[cell.id]])
         nbformat.write(book, path)
@@ -69,9 +69,11 @@ class Learner:
             verdict = _text(client.nb.cells[check])
             assert verdict.startswith(sign), f"{written.id}: {verdict}"
 
-    def _bet(self, client: NotebookClient, cell: nbformat.NotebookNode) -> None:
-        """Send the comm message that a click on the bet's card sends."""
-        options = bets.parse_bet("bet", editions.source_of(cell).partition("\n")[2]).options or ["0", "1"]
+    def _prediction(self, client: NotebookClient, cell: nbformat.NotebookNode) -> None:
+        """Send the comm message that a click on the prediction's card sends."""
+        options = predictions.parse_prediction(
+            "bet", editions.source_of(cell).partition("\n")[2]
+        ).options or ["0", "1"]
         data = {"method": "custom", "content": {"say": options[self.option % len(options)]}}
         content = {"comm_id": cell.outputs[-1].data[WIDGET]["model_id"], "data": data}
         assert client.kc is not None

@@ -79,7 +79,7 @@ def test_failure_quotes_a_cell_that_ran_twice(ip: Any, cell: Callable[..., str])
         ip.history_manager.reset()
 
 
-def test_answer_directly_after_its_bet_is_refused(
+def test_answer_directly_after_its_prediction_is_refused(
     ip: Any, capsys: pytest.CaptureFixture[str], snapshot
 ) -> None:
     ip.run_cell("%%natslab predict n\nHow many?\n- 1\n- 2", store_history=True)

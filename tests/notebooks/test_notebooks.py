@@ -115,7 +115,7 @@ def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
     assert any("await " in editions.solution_in(cell.source) for cell in cells)
 
 
-def test_bet_and_task_ids_are_unique_per_lesson_number() -> None:
+def test_prediction_and_task_ids_are_unique_per_lesson_number() -> None:
     # Progress is stored by lesson number, and two lessons may have the same number.
     keys = [
         (path.name[:2], exercise.kind, exercise.id)

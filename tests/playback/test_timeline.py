@@ -97,7 +97,7 @@ def test_a_labs_start_has_no_sign_but_a_restart_and_a_late_server_do() -> None:
     assert [sign["t"] for sign in track["signs"]] == [2, 3, 5]
 
 
-def test_thaws_checks_and_bets_have_their_own_markers() -> None:
+def test_thaws_checks_and_predictions_have_their_own_markers() -> None:
     track = painted(
         (1, Server(name="n1", state="frozen")),
         (2, Server(name="n1", state="up")),

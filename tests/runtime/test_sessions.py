@@ -142,7 +142,7 @@ def test_stopping_an_independent_lab_detaches_what_it_attached(labs):
 
 
 @pytest.mark.slow
-def test_bets_belong_to_their_session(labs):
+def test_predictions_belong_to_their_session(labs):
     east, west = labs
     east.run("natslab predict copies", "How many?\n- 1\n- 5")
     with pytest.raises(CommandError, match="copies"):

@@ -117,6 +117,6 @@ def task_cells(notebook: Any) -> dict[str, tuple[int, int]]:
 
 
 def _is_setup(cell: Any) -> bool:
-    """Return whether a cell is code that can change a learner's lab, unlike a bet or a check."""
+    """Return whether a cell is code that can change a learner's lab, unlike a prediction or a check."""
     is_code = cell.cell_type == "code" and editions.WRONG not in editions.tags_of(cell)
     return is_code and not _EXERCISE.match(cell.source)

@@ -18,7 +18,7 @@ from natslab.course.authoring.card_html import Card, CardRenderer, StoreScenes
 from natslab.course.authoring.cell_html import StoreImage, render_code, render_fold, render_outputs
 from natslab.course.authoring.execute import starts_section
 from natslab.course.authoring.lesson_recording import LessonRecording, Outputs, list_sources
-from natslab.course.lessons import bets, editions, marks, what_if
+from natslab.course.lessons import editions, marks, predictions, what_if
 from natslab.course.lessons.notebook_file import source_of, tags_of
 
 _MAGIC = re.compile(r"\s*%%natslab (predict|answer|check|proves)\b(?:\s+--\S+[ =]\S+)*[ \t]*(\S*)")
@@ -88,7 +88,9 @@ class LessonLayout:
                 yield from (Markdown(marks.solution_lines(source) or source, attachments), "</details>")
         elif role == "predict":
             self._prediction = _name_exercise(cell)
-            yield _render_prediction(bets.parse_bet(self._prediction, source.partition("\n")[2]))
+            yield _render_prediction(
+                predictions.parse_prediction(self._prediction, source.partition("\n")[2])
+            )
         elif role == "check":
             if outputs := self._render_outputs(index):
                 yield outputs if self._is_copy else render_fold("Check of the solution", outputs)
@@ -178,18 +180,19 @@ def _open_gate(prediction: str, content: str) -> str:
     return f'<details class="lesson-gate" data-after="{html.escape(prediction)}">{summary}'
 
 
-def _render_prediction(bet: bets.Bet) -> str:
+def _render_prediction(prediction: predictions.Prediction) -> str:
     """Return a prediction as a form. A single choice needs no button to submit it."""
-    how = {"several": "choose all that apply", "order": "click them in order"}.get(bet.kind, "")
+    how = {"several": "choose all that apply", "order": "click them in order"}.get(prediction.kind, "")
     controls = "".join(
         f'<button type="button" aria-pressed="false">{inline_markdown(option)}</button>'
-        for option in bet.options
+        for option in prediction.options
     )
     controls = controls or '<input inputmode="decimal" size="8" aria-label="Your prediction">'
-    if bet.kind != "one":
+    if prediction.kind != "one":
         controls += '<button type="submit">Show the result</button>'
     return (
-        f'<form class="lesson-prediction" data-id="{html.escape(bet.id)}" data-kind="{bet.kind}">'
-        f"<p><strong>Prediction</strong> {how}</p><p>{inline_markdown(bet.text)}</p>"
+        f'<form class="lesson-prediction" data-id="{html.escape(prediction.id)}" '
+        f'data-kind="{prediction.kind}">'
+        f"<p><strong>Prediction</strong> {how}</p><p>{inline_markdown(prediction.text)}</p>"
         f"<div>{controls}</div><output></output></form>"
     )

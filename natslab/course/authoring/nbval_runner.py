@@ -18,7 +18,7 @@ from natslab._util.generated import check_outputs, writing_output
 from natslab.course.authoring import execute
 from natslab.course.authoring.attempts import RAISED, find_attempts
 from natslab.course.authoring.questions import try_questions
-from natslab.course.authoring.review_questions import check_variants, find_reviewed_bets
+from natslab.course.authoring.review_questions import check_variants, find_reviewed_predictions
 from natslab.course.lessons import marks
 from natslab.course.lessons.lessons import find_notebook, shipped
 from natslab.errors import CommandError, NatslabError
@@ -97,7 +97,10 @@ def run_notebook_tests(
         for name, notebook in notebooks_by_name.items():
             if not (source / name).exists():
                 results = _test_tasks(notebook, timeout)
-                results += [_test_review_question(notebook, bet) for bet in find_reviewed_bets(notebook)]
+                results += [
+                    _test_review_question(notebook, prediction)
+                    for prediction in find_reviewed_predictions(notebook)
+                ]
                 results += _test_questions(notebook, name, timeout)
                 codes += [_report(Path(folder) / name, results)] if results else []
         if junit is not None:
@@ -129,11 +132,11 @@ def _test_questions(notebook: Any, name: str, timeout: int) -> list[tuple[str, s
     return results
 
 
-def _test_review_question(notebook: Any, bet: str) -> tuple[str, str, str]:
-    """Run the variants of a bet, and return the result for `_report`."""
-    name = f"review question {bet}"
+def _test_review_question(notebook: Any, prediction: str) -> tuple[str, str, str]:
+    """Run the variants of a prediction, and return the result for `_report`."""
+    name = f"review question {prediction}"
     try:
-        return name, f"the answers are {'; '.join(check_variants(notebook, bet))}", ""
+        return name, f"the answers are {'; '.join(check_variants(notebook, prediction))}", ""
     except NatslabError as e:
         return name, "it cannot be asked", f"{e.what} {e.hint}"
 

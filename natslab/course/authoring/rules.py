@@ -1,4 +1,4 @@
-"""The rules for a lesson: its file name, its cells' ids and tags, and distinct names of bets and tasks."""
+"""The rules for a lesson: its file name, cell ids and tags, and distinct names of predictions and tasks."""
 
 from __future__ import annotations
 
@@ -29,7 +29,8 @@ def check_name(name: str) -> None:
 def read_lesson(path: Path) -> Any:
     """Return the author's edition in a file, adding the ids and tags that cells created in Jupyter lack.
 
-    Raises CommandError if no learner's edition can be made from it, or if two bets or tasks share a name.
+    Raises CommandError if no learner's edition can be made from it, or if two predictions or tasks
+    share a name.
     Cell ids get the lesson's number as a prefix. The file is not changed.
     """
     notebook = execute.read_notebook(path)
@@ -57,7 +58,7 @@ def read_lesson(path: Path) -> Any:
 
 
 def check_distinct(name: str, notebook: Any, others: Mapping[str, Path]) -> None:
-    """Raise CommandError if one of `others` has the same number and a bet or task of the same name.
+    """Raise CommandError if one of `others` has the same number and a prediction or task of the same name.
 
     Progress is recorded by lesson number, so the two would be mixed up.
     """

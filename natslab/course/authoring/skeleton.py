@@ -10,7 +10,7 @@ from natslab._util.generated import check_outputs
 from natslab.course.authoring import outputs, rules
 from natslab.course.lessons.editions import BEGIN, CHECK, END, WRONG
 
-_BET = """%%natslab predict $name-bet
+_PREDICTION = """%%natslab predict $name-bet
 Two clients subscribe to news, and one message is published. How many copies arrive?
 - 1
 - 2"""
@@ -37,7 +37,7 @@ assert fan.count > 0, "fan has not received a message"
 _CELLS = [
     ("title", "markdown", [], "# $title\n\nDescribe here which question this lesson answers."),
     ("up", "code", [], "%load_ext natslab\n%natslab up\nimport natslab\n\nlab = natslab.current()"),
-    ("bet", "code", [], _BET),
+    ("bet", "code", [], _PREDICTION),
     ("run", "code", [], _RUN),
     ("answer", "code", [], _ANSWER),
     ("proof", "code", [CHECK], _PROOF),

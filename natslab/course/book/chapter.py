@@ -10,7 +10,7 @@ from typing import Any
 from natslab.course.book import prose
 from natslab.course.book.selection import LAB, Selection, find_role, read_code
 from natslab.course.book.support import move_code
-from natslab.course.lessons import bets, book_mark, editions, marks, what_if
+from natslab.course.lessons import book_mark, editions, marks, predictions, what_if
 from natslab.course.lessons.notebook_file import source_of, tags_of
 from natslab.course.lessons.variables import parse_statements
 
@@ -62,7 +62,7 @@ class _Chapter:
         self._sources = {cell["id"]: source_of(cell) for cell in self._lesson}
         self._waiting: list[str] = []  # measurements that go into the next proof's cell
         self._introduced: set[str] = set()
-        self._bet = bets.Bet("", "")  # the latest prediction
+        self._prediction = predictions.Prediction("", "")  # the latest prediction
         self._answer = ""  # the id of the latest answer, whose paragraph a proof's claim continues
         for index, cell in enumerate(self._lesson):
             self._add(index, cell)
@@ -75,11 +75,13 @@ class _Chapter:
         elif _is_text(cell):
             self._add_text(cell["id"], _HINT.sub("", source_of(cell)))
         elif role == "predict":
-            self._bet = prose.read_bet(cell)
-            self._add_text(cell["id"], prose.write_prediction(self._bet))
+            self._prediction = prose.read_prediction(cell)
+            self._add_text(cell["id"], prose.write_prediction(self._prediction))
         elif role == "answer":
-            self._answer = "" if self._bet.kind == "several" else cell["id"]  # a list cannot be continued
-            self._add_text(cell["id"], prose.write_answer(cell, self._bet))
+            self._answer = (
+                "" if self._prediction.kind == "several" else cell["id"]
+            )  # a list cannot be continued
+            self._add_text(cell["id"], prose.write_answer(cell, self._prediction))
         elif role == "check":
             self._add_text(cell["id"], prose.write_moral(cell))
         elif index in self._selection.shown:

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from natslab.course.lessons import bets, tasks
+from natslab.course.lessons import predictions, tasks
 from natslab.course.lessons.notebook_file import source_of
 from natslab.course.lessons.what_if import Question
 from natslab.errors import CommandError
@@ -55,24 +55,24 @@ def write_label(label: str, code: str) -> str:
     return escape(label if "`" in label else _WORD.sub(mark, label))
 
 
-def read_bet(cell: dict[str, Any]) -> bets.Bet:
+def read_prediction(cell: dict[str, Any]) -> predictions.Prediction:
     """Return the prediction in a `%%natslab predict` cell."""
-    return bets.parse_bet(cell["id"], source_of(cell).partition("\n")[2])
+    return predictions.parse_prediction(cell["id"], source_of(cell).partition("\n")[2])
 
 
-def write_prediction(bet: bets.Bet) -> str:
+def write_prediction(prediction: predictions.Prediction) -> str:
     """Return a prediction's question, with its options, as a block quote."""
-    lines, options = [f"**Predict.** {escape(bet.text)}"], list(map(escape, bet.options))
+    lines, options = [f"**Predict.** {escape(prediction.text)}"], list(map(escape, prediction.options))
     is_plain = len("".join(options)) <= _MAX_OPTIONS and not re.search(r",\s|\b(and|or)\b", " ".join(options))
-    if bet.kind == "one" and is_plain:
+    if prediction.kind == "one" and is_plain:
         lines += ["", f"Choose: {', '.join(options[:-1])}{',' * (len(options) > 2)} or {options[-1]}."]
     elif options:
-        lines[0] = f"{lines[0]} {_OPTION_LABELS.get(bet.kind, '')}".rstrip()
+        lines[0] = f"{lines[0]} {_OPTION_LABELS.get(prediction.kind, '')}".rstrip()
         lines += ["", *(f"- {option}" for option in options)]
     return "\n".join(f"> {line}".rstrip() for line in lines)
 
 
-def write_answer(cell: dict[str, Any], bet: bets.Bet) -> str:
+def write_answer(cell: dict[str, Any], prediction: predictions.Prediction) -> str:
     """Return the stored result of a `%%natslab answer` cell and its reason; for a random one, what to expect.
 
     Raises CommandError if the cell has no stored result.
@@ -82,13 +82,13 @@ def write_answer(cell: dict[str, Any], bet: bets.Bet) -> str:
         raise CommandError(f"The answer {cell['id']} has no stored output.", "Run natslab store first.")
     result, *reasons = "".join(texts[-1]).split("\n")
     command, _, body = source_of(cell).partition("\n")
-    if bet.kind == "several":  # the reasons for the wrong options are half of the answer
-        explained = bets.parse_answer(bet, [], body).reasons.items()
+    if prediction.kind == "several":  # the reasons for the wrong options are half of the answer
+        explained = predictions.parse_answer(prediction, [], body).reasons.items()
         return "\n".join(
             [escape(result), "", *(escape(f"- {option}: {why}") for option, why in explained)]
         ).rstrip()
     if band := _BAND.search(command):
-        answer = bets.parse_answer(bet, [], body, band[1])
+        answer = predictions.parse_answer(prediction, [], body, band[1])
         expected = [f"about {option.removeprefix('about ')}" for option in answer.actual_choices]
         value = expected[0] if len(expected) == 1 else "between {:g} and {:g}".format(*answer.band or ())
         result = answer.template.replace("{}", value.capitalize() if answer.template[:2] == "{}" else value)

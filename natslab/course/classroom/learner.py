@@ -28,7 +28,7 @@ from natslab.course.classroom.protocol import (
     Vote,
 )
 from natslab.course.classroom.ticket import Ticket
-from natslab.course.lessons.bets import Bet
+from natslab.course.lessons.predictions import Prediction
 from natslab.drawing.scene import Scene
 from natslab.errors import LabError, NatslabError, ServerError
 from natslab.loop import loop
@@ -73,12 +73,14 @@ class Learner(Member):
         """The scene that the teacher is showing; None if there is none, or it is stale."""
         return self._scene if time.monotonic() - self._scene_at < protocol.SILENCE else None
 
-    def vote(self, bet: Bet) -> None:
-        """Record the learner's guess on a bet, to be sent with the next report; callable from any thread.
+    def vote(self, prediction: Prediction) -> None:
+        """Record the learner's guess on a prediction for the next report; callable from any thread.
 
-        It replaces an earlier vote on that bet.
+        It replaces an earlier vote on that prediction.
         """
-        self._votes[bet.id, bet.text] = Vote(bet.id, bet.text, list(bet.guess), time.time())
+        self._votes[prediction.id, prediction.text] = Vote(
+            prediction.id, prediction.text, list(prediction.guess), time.time()
+        )
 
     async def connect(self) -> None:
         """Connect to the teacher's servers or through a leafnode, and subscribe. Raises NatslabError."""

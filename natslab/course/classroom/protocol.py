@@ -81,9 +81,9 @@ Broadcast: TypeAlias = Heartbeat | Closed | Picture | Fault
 
 
 class Vote(msgspec.Struct):
-    """A learner's guess (`said`) on a bet. Lessons reuse bet names, so the question is part of its key."""
+    """A learner's guess (`said`) on a prediction. Lessons reuse names, so the question is in its key."""
 
-    bet: str
+    prediction: str = msgspec.field(name="bet")
     question: str
     said: list[str]
     at: float  # by the learner's clock; of two notebooks, the later vote counts

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from natslab.course.classroom import protocol
 from natslab.course.classroom.protocol import Outcome, Progress, Report, Vote
-from natslab.course.lessons.bets import Bet, normalize_answer
+from natslab.course.lessons.predictions import Prediction, normalize_answer
 
 _MAX_BARS = 8  # for answers that are typed or put in order
 
@@ -38,7 +38,7 @@ class Person:
 
 @dataclass
 class Tally:
-    """The votes on one bet: `voted` of `total` learners have voted, with `counts` for each answer."""
+    """The votes on one prediction: `voted` of `total` learners have voted, with `counts` for each answer."""
 
     voted: int
     total: int
@@ -71,7 +71,7 @@ class Roster:
             person.progress, person.clock_lag = report.progress, time.time() - report.clock
             self.revision += 1
         for vote in report.votes:
-            key = vote.bet, vote.question
+            key = vote.prediction, vote.question
             earlier = person.votes.get(key)
             if earlier is None or (vote != earlier and vote.at >= earlier.at):
                 person.votes[key] = vote
@@ -98,7 +98,7 @@ class Roster:
                 report.name,
                 report.joined,
                 known.kernels if (known := self._people.get(report.learner)) else {},
-                {(vote.bet, vote.question): vote for vote in report.votes},
+                {(vote.prediction, vote.question): vote for vote in report.votes},
                 report.progress,
             )
             for report in reports
@@ -115,38 +115,38 @@ class Roster:
             named[name] = person
         return named
 
-    def tally(self, bet: Bet) -> Tally:
-        """Return the tally of a bet. An absent learner counts only if they have voted.
+    def tally(self, prediction: Prediction) -> Tally:
+        """Return the tally of a prediction. An absent learner counts only if they have voted.
 
         Typed and ordered answers beyond the _MAX_BARS most common are counted as "something else".
         """
         counts: Counter[str] = Counter()
         voted = undecided = 0
         for person in list(self._people.values()):
-            vote = person.votes.get((bet.id, bet.text))
-            if answers := _answers(bet, vote.said if vote else []):
+            vote = person.votes.get((prediction.id, prediction.text))
+            if answers := _answers(prediction, vote.said if vote else []):
                 counts.update(answers)
                 voted += 1
             elif person.is_present:
                 undecided += 1
-        if bet.kind in ("one", "several"):
-            return Tally(voted, voted + undecided, {option: counts[option] for option in bet.options})
+        if prediction.kind in ("one", "several"):
+            return Tally(voted, voted + undecided, {option: counts[option] for option in prediction.options})
         top = dict(counts.most_common(_MAX_BARS))
         if rest := voted - sum(top.values()):
             top["something else"] = rest
         return Tally(voted, voted + undecided, top)
 
 
-def _answers(bet: Bet, guess: list[str]) -> set[str]:
+def _answers(prediction: Prediction, guess: list[str]) -> set[str]:
     """Return the labels of the bars that a guess adds to; only options and numbers reach the projector."""
-    if bet.kind == "number":
+    if prediction.kind == "number":
         return {
             normalize_answer(value) if _is_number(normalize_answer(value)) else "not a number"
             for value in guess[:1]
         }
-    if bet.kind == "order":
-        return {" → ".join(guess)} if sorted(guess) == sorted(bet.options) else set()
-    return set(guess if bet.kind == "several" else guess[:1]) & set(bet.options)
+    if prediction.kind == "order":
+        return {" → ".join(guess)} if sorted(guess) == sorted(prediction.options) else set()
+    return set(guess if prediction.kind == "several" else guess[:1]) & set(prediction.options)
 
 
 def _is_number(text: str) -> bool:

@@ -1,4 +1,4 @@
-"""The cards of a live class: the teacher's, a learner's, and the votes below a bet."""
+"""The cards of a live class: the teacher's, a learner's, and the votes below a prediction."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from natslab.course.classroom.roster import Tally
 from natslab.course.classroom.teacher import Teacher
 from natslab.course.commands.class_overview import Overview
 from natslab.course.commands.lessons import lesson_folder
-from natslab.course.lessons.bets import Bet
+from natslab.course.lessons.predictions import Prediction
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.playback.followed_view import FollowedView
@@ -203,32 +203,32 @@ def _to_safe_svg(scene: Scene) -> str:
 
 
 class Poll:
-    """A bet in a live class: a learner's card sends the vote, and the teacher's card counts the votes."""
+    """A prediction in a live class: a learner's card sends the vote, and the teacher's counts the votes."""
 
-    def __init__(self, member: Teacher | Learner, bet: Bet, card: Card) -> None:
+    def __init__(self, member: Teacher | Learner, prediction: Prediction, card: Card) -> None:
         """Redraw a teacher's card on each tick of the class, or send a learner's vote if there is one."""
-        self.member, self.bet = member, bet
+        self.member, self.prediction = member, prediction
         self.opened = False  # visible bars would sway those who have not voted yet
         if isinstance(member, Teacher):
             member.ticks.add(card.again)
-        elif bet.guess:
-            member.vote(bet)
+        elif prediction.guess:
+            member.vote(prediction)
 
     def on_choice(self, choice: str) -> None:
-        """Handle a click on the bet's card: toggle the vote bars, or send a learner's current vote."""
+        """Handle a click on the prediction's card: toggle the vote bars, or send a learner's current vote."""
         if choice == VOTES_ACTION:
             self.opened = not self.opened
         elif isinstance(self.member, Learner):
-            self.member.vote(self.bet)
+            self.member.vote(self.prediction)
 
     def html(self) -> str:
-        """Return the HTML below a teacher's bet: the vote count, and bars if opened; "" for a learner.
+        """Return the HTML below a teacher's prediction: the vote count, and bars if opened; "" for a learner.
 
         Also "" once the class is over.
         """
         if not isinstance(self.member, Teacher) or self.member.over:
             return ""
-        tally = self.member.roster.tally(self.bet)
+        tally = self.member.roster.tally(self.prediction)
         return (
             f'<p class="nl-row"><button data-say="{VOTES_ACTION}">{"Hide" if self.opened else "Show"} '
             f"the votes</button><strong>{tally.voted} of {tally.total} voted</strong></p>"

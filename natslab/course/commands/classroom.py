@@ -296,7 +296,9 @@ def save(context: Context, file: Path, force: bool) -> Text:
         warnings.append(f"{e.what} Votes that were cast since the connection was lost are missing.")
     people = teacher.roster.people()
     votes = {
-        name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(person.votes.values())]
+        name: [
+            {"bet": v.prediction, "question": v.question, "said": v.said} for v in list(person.votes.values())
+        ]
         for name, person in people.items()
     }
     tasks = {

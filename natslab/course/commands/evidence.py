@@ -1,4 +1,4 @@
-"""Find the view, the moment and the mark in which a bet's answer can be seen."""
+"""Find the view, the moment and the mark in which a prediction's answer can be seen."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from natslab._util.varying import is_storing_or_testing
 from natslab.course.commands.lessons import current_author_edition, current_edition
 from natslab.course.commands.pushed_faults import PushedFaults
 from natslab.course.lessons import again, experiments, lessons, tasks
-from natslab.course.lessons.bets import Answer
+from natslab.course.lessons.predictions import Answer
 from natslab.errors import CommandError
 from natslab.runtime.session import Session
 
@@ -46,7 +46,9 @@ def explain_unscored(session: Session, answer: Answer) -> str:
     failed with another error than the author's, since `answer` then describes some earlier cell.
     """
     lesson = _find_lesson(answer)
-    if ending := experiments.find_other_ending(lesson, answer.bet.id, session.cells(), session.cell_errors):
+    if ending := experiments.find_other_ending(
+        lesson, answer.prediction.id, session.cells(), session.cell_errors
+    ):
         actual, expected = ending
         if actual:
             instead = f" instead of {expected}" if expected else ""
@@ -61,16 +63,16 @@ def explain_unscored(session: Session, answer: Answer) -> str:
     if stored := again.stored_verdict(lesson, answer):
         is_usual = f". {stored}".endswith(f". {answer.describe_result()}")  # after any guess of the author
         return "" if is_usual else find_interference(session) or UNKNOWN_CAUSE
-    return find_interference(session) if answer.bet.guess and not answer.right else ""
+    return find_interference(session) if answer.prediction.guess and not answer.right else ""
 
 
 def _find_lesson(answer: Answer) -> dict[str, Any]:
     """Return the author's edition of the running lesson; a notebook without cells if there is none.
 
-    Where the notebook's name is unknown, as in Colab, a shipped lesson is recognised by the bet's wording.
+    Where the notebook's name is unknown, as in Colab, the prediction's wording identifies a shipped lesson.
     """
     lesson = current_author_edition()
     if lesson["cells"] or is_storing_or_testing():  # new outputs must not depend on the stored ones
         return lesson
-    candidates = lessons.shipped_lessons_with_bet(answer.bet.id)
+    candidates = lessons.shipped_lessons_with_prediction(answer.prediction.id)
     return next((other for other in candidates if again.stored_verdict(other, answer)), lesson)

@@ -76,7 +76,7 @@ def lesson_folder() -> Path:
 
 
 def _find_all_exercises(folder: Path, names: list[str], problems: list[str]) -> dict[str, list[Exercise]]:
-    """Return the bets and tasks of the learner's copies by number, and the stages of added challenges."""
+    """Return the predictions and tasks of the learner's copies by number, and added challenges' stages."""
     from natslab.course.challenges import definition  # slow to import, and every prediction needs this module
 
     exercises: dict[str, list[Exercise]] = {}

@@ -1,4 +1,4 @@
-"""`%natslab recall`: ask again, one at a time, the bets that the learner missed in other lessons."""
+"""`%natslab recall`: ask again, one at a time, the predictions that the learner missed in other lessons."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.course.commands import own_run
-from natslab.course.commands.bet import BetCard
 from natslab.course.commands.lessons import lesson_folder
-from natslab.course.lessons import again, bets, lessons, progress
+from natslab.course.commands.prediction import PredictionCard
+from natslab.course.lessons import again, lessons, predictions, progress
 from natslab.course.lessons.progress import Record
 from natslab.errors import CommandError
 
@@ -22,27 +22,27 @@ _RUN_TIMEOUT = 3.0  # seconds that a click waits for a run
 _ANSWER, _NEXT, _SKIP = "\tanswer", "\tnext", "\tskip"  # no option begins with a tab
 
 
-class RecallQuestion(BetCard):
-    """A missed bet, asked again with other numbers and answered by a run in a separate lab.
+class RecallQuestion(PredictionCard):
+    """A missed prediction, asked again with other numbers and answered by a run in a separate lab.
 
     If it has no variant, or the run fails, the original question and its recorded result are used.
     """
 
     def __init__(self, note: Record) -> None:
-        """Choose the next variant of the bet in `note`. Raises CommandError if its lesson lacks it."""
-        notebook = lessons.lesson_with_bet(note.lesson, note.id, lesson_folder())
+        """Choose the next variant of the prediction in `note`. Raises CommandError if its lesson lacks it."""
+        notebook = lessons.lesson_with_prediction(note.lesson, note.id, lesson_folder())
         self.original, *variants = again.questions(notebook, note.id)
-        options = self.original.bet.options
+        options = self.original.prediction.options
         if options and not self.original.band and not set(note.values) <= set(options):
             # The result was recorded with an edition of the lesson that worded its options differently.
             note = replace(note, values=again.stored_result(notebook, self.original) or note.values)
         self.note = note
         # Use the variant after the one that was asked last.
-        last = next((i for i, variant in enumerate(variants, 1) if variant.bet.text == note.about), 0)
+        last = next((i for i, variant in enumerate(variants, 1) if variant.prediction.text == note.about), 0)
         self.question = variants[last % len(variants)] if variants else self.original
         self.late = False  # its run failed or took too long
         self.run: Future[list[str]] | None = None
-        super().__init__(self.question.bet)
+        super().__init__(self.question.prediction)
 
     def begin(self) -> None:
         """Start the background run that answers the question, if it has one, while the learner reads."""
@@ -58,7 +58,7 @@ class RecallQuestion(BetCard):
         """Return "", or if the run gave no answer, an HTML notice with the original question's setting."""
         if not self.late:
             return ""  # the recall card has a heading
-        setting = f"Lesson {self.note.lesson} asked: {self.original.bet.setting}"
+        setting = f"Lesson {self.note.lesson} asked: {self.original.prediction.setting}"
         return (
             '<p class="nl-soft">The server did not produce a result in time, so this is the original '
             f"question. {inline_markdown(setting)}</p>"
@@ -82,14 +82,16 @@ class RecallQuestion(BetCard):
                 values = self.run.result(_RUN_TIMEOUT)
             except Exception:  # no failure of the run may hold up the lesson
                 self.leave()
-                self.late, self.question, self.bet = True, self.original, self.original.bet
-        self.answer = bets.parse_answer(self.bet, values, self.question.answer, self.question.band)
-        prediction, lesson = ", ".join(self.bet.guess), progress.current_lesson()
-        if not prediction or lesson is None:
+                self.late, self.question, self.prediction = True, self.original, self.original.prediction
+        self.answer = predictions.parse_answer(
+            self.prediction, values, self.question.answer, self.question.band
+        )
+        choice, lesson = ", ".join(self.prediction.guess), progress.current_lesson()
+        if not choice or lesson is None:
             return ""
         right, result = self.answer.right, self.answer.describe_result()
         # `values` keeps the original lesson's result.
-        note = replace(self.note, right=right, about=self.bet.text, said=prediction, seen=result, t=0.0)
+        note = replace(self.note, right=right, about=self.prediction.text, said=choice, seen=result, t=0.0)
         return progress.append_record(lesson.parent, note)
 
 
@@ -127,7 +129,9 @@ class RecallCard(Card):
         elif question is not None and question.answer is None:
             if what != _ANSWER:
                 question.say(what)
-            if what == _ANSWER or (question.bet.kind in ("one", "number") and question.bet.guess):
+            if what == _ANSWER or (
+                question.prediction.kind in ("one", "number") and question.prediction.guess
+            ):
                 question.settle()
                 for following in self.questions[self.at + 1 : self.at + 2]:
                     following.begin()
@@ -145,7 +149,7 @@ class RecallCard(Card):
         is_last = self.at + 1 == len(self.questions)
         row = _action_button(_NEXT, "Continue" if is_last else "Next question")
         if question.answer is None:
-            needs_submit = question.bet.kind in ("several", "order")
+            needs_submit = question.prediction.kind in ("several", "order")
             row = (
                 _action_button(_ANSWER, "Answer")
                 if needs_submit

@@ -1,4 +1,4 @@
-"""The report of `natslab progress`: each learner's bets and tasks, and the most divisive bets."""
+"""The report of `natslab progress`: each learner's predictions and tasks, and the most divisive ones."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from natslab.course.lessons.roster import Roster
 _LEGEND = (
     "+ correct or solved   x incorrect or unsolved   s solved after viewing the solution   . not attempted"
 )
-_MAX_SPLIT_BETS = 3
+_MAX_SPLIT_PREDICTIONS = 3
 _BAR_WIDTH = 20  # characters for all votes
 
 
 def format_report(roster: Roster) -> str:
-    """Return the text of a table for each lesson that was begun, a legend, and the most divisive bets.
+    """Return the text of a table for each lesson that was begun, a legend, and the most divisive predictions.
 
     If nobody has begun, it is one sentence that says so.
     """
@@ -29,13 +29,13 @@ def format_report(roster: Roster) -> str:
     if not roster.begun:
         return f"No progress yet from {pluralize(len(roster.learners), 'learner')}."
     parts = [*(_format_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]
-    if split := roster.missed_bets()[:_MAX_SPLIT_BETS]:
+    if split := roster.missed_predictions()[:_MAX_SPLIT_PREDICTIONS]:
         parts += ["The predictions that divided the class most:", *map(_format_votes, split)]
     return "\n\n".join(parts)
 
 
 def _format_lesson(roster: Roster, lesson: str) -> str:
-    """Return a lesson's heading and a table of each learner's cells run, bets, tasks and minutes."""
+    """Return a lesson's heading and a table of each learner's cells run, predictions, tasks and minutes."""
     works = roster.work_in(lesson)
     ids_by_kind = {kind: roster.exercise_ids(lesson, kind) for kind in ("bet", "task")}
     rows = [
@@ -69,9 +69,9 @@ def _status_symbol(note: Record | None) -> str:
 
 
 def _format_votes(notes: list[Record]) -> str:
-    """Return one bet's question and a text bar for each distinct prediction, the most frequent first."""
+    """Return one prediction's question and a text bar for each distinct choice, the most frequent first."""
     lines = [f"{notes[0].lesson} {notes[0].id}: {notes[0].about}"]
-    for (prediction, right), votes in Counter((note.said, note.right) for note in notes).most_common():
+    for (choice, right), votes in Counter((note.said, note.right) for note in notes).most_common():
         bar = "#" * max(1, round(_BAR_WIDTH * votes / len(notes)))
-        lines.append(f"  {bar:{_BAR_WIDTH}} {votes:2} chose {prediction}{' (right)' if right else ''}")
+        lines.append(f"  {bar:{_BAR_WIDTH}} {votes:2} chose {choice}{' (right)' if right else ''}")
     return "\n".join(one_line(line, 400) for line in lines)

@@ -1,4 +1,4 @@
-"""Variants of a bet for later recall: the same question with other numbers, and the code that answers it.
+"""Variants of a prediction for later recall: its question with other numbers, and the code that answers it.
 
 The author writes a raw cell with the tag `again`, which only `%natslab recall` and natslab's tests run:
 
@@ -24,9 +24,9 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
-from natslab.course.lessons import bets
-from natslab.course.lessons.bets import Bet
-from natslab.course.lessons.editions import AGAIN, find_bet, source_of, tags_of
+from natslab.course.lessons import predictions
+from natslab.course.lessons.editions import AGAIN, find_prediction, source_of, tags_of
+from natslab.course.lessons.predictions import Prediction
 from natslab.errors import CommandError
 
 _HEADER = re.compile(r"([\w-]+):\s+(for\s.+)")
@@ -36,21 +36,21 @@ _PLACEHOLDER = re.compile(r"\{([^{}]+)\}")
 
 @dataclass(frozen=True)
 class Question:
-    """One variant of a bet, with its answer text, accepted range (`band`) and the code that decides it."""
+    """One variant of a prediction, with its answer text, accepted range (`band`) and deciding code."""
 
-    bet: Bet
+    prediction: Prediction
     answer: str  # the body of an `answer` cell: a sentence and explanations
     band: str = ""
     cell: str = ""  # code whose last line computes the answer; "" for the lesson's own question
 
 
 def questions(notebook: dict[str, Any], name: str) -> list[Question]:
-    """Return the bet `name` as its lesson asks it, followed by the variants from its `again` cells.
+    """Return the prediction `name` as its lesson asks it, followed by the variants from its `again` cells.
 
-    Raises CommandError if the lesson has no such bet, or if one of those cells is malformed.
+    Raises CommandError if the lesson has no such prediction, or if one of those cells is malformed.
     """
-    body, answer, band = find_bet(notebook, name)
-    original = Question(bets.parse_bet(name, body), answer, band)
+    body, answer, band = find_prediction(notebook, name)
+    original = Question(predictions.parse_prediction(name, body), answer, band)
     variants = [original]
     for cell in notebook["cells"]:
         if AGAIN in tags_of(cell) and source_of(cell).partition(":")[0].strip() == name:
@@ -60,32 +60,36 @@ def questions(notebook: dict[str, Any], name: str) -> list[Question]:
 
 def stored_result(notebook: dict[str, Any], question: Question) -> list[str]:
     """Return the options of a lesson's own `question` that its stored answer names; [] if there is none."""
-    bet = question.bet
-    result = _stored_line(notebook, bet.id)
-    named = sorted((option for option in bet.options if option in result), key=result.index)
+    prediction = question.prediction
+    result = _stored_line(notebook, prediction.id)
+    named = sorted((option for option in prediction.options if option in result), key=result.index)
     for values in [*([option] for option in named), named]:
-        if bets.parse_answer(bet, values, question.answer).describe_result() == result:
+        if predictions.parse_answer(prediction, values, question.answer).describe_result() == result:
             return values
     return []
 
 
-def stored_verdict(notebook: dict[str, Any], answer: bets.Answer) -> str:
-    """Return the verdict that a lesson has stored for the bet of `answer`.
+def stored_verdict(notebook: dict[str, Any], answer: predictions.Answer) -> str:
+    """Return the verdict that a lesson has stored for the prediction of `answer`.
 
     Returns "" if it has none, or if it words the question or the result differently, as another edition may.
     """
-    body, text, _ = find_bet(notebook, answer.bet.id)
+    body, text, _ = find_prediction(notebook, answer.prediction.id)
     try:
-        bet = bets.parse_bet(answer.bet.id, body)
+        prediction = predictions.parse_prediction(answer.prediction.id, body)
     except CommandError:
         return ""
-    wording = bet.text, bet.options, bets.parse_answer(bet, answer.seen, text).sentence
-    is_same = wording == (answer.bet.text, answer.bet.options, answer.sentence)
-    return _stored_line(notebook, bet.id) if is_same else ""
+    wording = (
+        prediction.text,
+        prediction.options,
+        predictions.parse_answer(prediction, answer.seen, text).sentence,
+    )
+    is_same = wording == (answer.prediction.text, answer.prediction.options, answer.sentence)
+    return _stored_line(notebook, prediction.id) if is_same else ""
 
 
 def _stored_line(notebook: dict[str, Any], name: str) -> str:
-    """Return the first line of the stored output of a bet's `answer` cell; "" if there is none."""
+    """Return the first line of the stored output of a prediction's `answer` cell; "" if there is none."""
     for cell in notebook["cells"]:
         if re.match(rf"%%natslab answer\s+(--\S+[ =]\S+\s+)*{re.escape(name)}(?!\S)", source_of(cell)):
             texts = [
@@ -114,8 +118,8 @@ def parse_variants(source: str) -> list[Question]:
     question, code, answer = [*parts, ""][:3]
     variants = []
     for assignment, names in _loop_bindings(name, match[2]):
-        bet = bets.parse_bet(name, _interpolate(name, question, names))
-        variants.append(Question(bet, _interpolate(name, answer, names), cell=f"{assignment}\n{code}"))
+        prediction = predictions.parse_prediction(name, _interpolate(name, question, names))
+        variants.append(Question(prediction, _interpolate(name, answer, names), cell=f"{assignment}\n{code}"))
     return variants
 
 
@@ -143,7 +147,7 @@ def _loop_bindings(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
 
 
 def _interpolate(name: str, text: str, names: dict[str, Any]) -> str:
-    """Return `text` with each {expression} evaluated in `names`. Raises CommandError, naming the bet."""
+    """Return `text` with each {expression} evaluated in `names`. A CommandError names the prediction."""
 
     def evaluate(match: re.Match[str]) -> str:
         """Return the value of the matched {expression} as text. Raises CommandError."""
@@ -166,11 +170,11 @@ def _inherit_reasons(variant: Question, original: Question) -> Question:
     """
     if variant.answer.strip():
         return variant
-    old, new = original.bet.options, variant.bet.options
+    old, new = original.prediction.options, variant.prediction.options
     if len(old) != len(new):
         raise CommandError(
-            f"The review question {variant.bet.id} has {len(new)} options, but the prediction it is based "
-            f"on has {len(old)}.",
+            f"The review question {variant.prediction.id} has {len(new)} options, but the prediction "
+            f"it is based on has {len(old)}.",
             "Use the same number of options in the same order, or add new explanations after a second --- "
             "line.",
         )
@@ -178,4 +182,4 @@ def _inherit_reasons(variant: Question, original: Question) -> Question:
     for line in original.answer.splitlines():
         option, colon, reason = line.strip().partition(": ")
         lines.append(f"{new[old.index(option)]}: {reason}" if colon and option in old else line)
-    return Question(variant.bet, "\n".join(lines), original.band, variant.cell)
+    return Question(variant.prediction, "\n".join(lines), original.band, variant.cell)

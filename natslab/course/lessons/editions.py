@@ -25,7 +25,7 @@ GAP = marks.GAP
 MAX_WIDTH = 66  # characters of a line in JupyterLab at 1000 pixels
 RECALL = "%natslab recall  # review questions that you got wrong in other lessons"
 WRONG = "wrong"  # the tag of a raw cell that holds a typical wrong solution
-AGAIN = "again"  # the tag of a raw cell that holds a bet with other numbers
+AGAIN = "again"  # the tag of a raw cell that holds a prediction with other numbers
 BOOK_ONLY = "book-only"  # the tag of a raw cell with Markdown that only the book prints
 AUTHOR_TAGS = {WRONG, AGAIN, BOOK_ONLY}  # learners do not get these
 PREDICTION_KEY = "natslab-prediction"  # where the workbench keeps the guess in a `predict` cell's metadata
@@ -51,7 +51,7 @@ _MEASUREMENT_TITLE = "Measurement: the cells below need its values"
 
 @dataclass(frozen=True)
 class Exercise:
-    """A bet or a task of a lesson."""
+    """A prediction or a task of a lesson."""
 
     kind: Literal["bet", "task"]
     id: str
@@ -66,7 +66,7 @@ def learner_edition(
     """Return a copy of the lesson with gaps for its solutions, without outputs and author-only cells.
 
     `annotate` may add to it once the solutions are gone. Raises CommandError for a bad mark. It also inserts
-    the recall cell, wraps the bets' questions, and collapses the cells whose output replaces their source,
+    the recall cell, wraps the questions, and collapses the cells whose output replaces their source,
     each below a title. The metadata gets the visible cells' originals, and the what-if questions' controls.
     """
     edition = copy.deepcopy(notebook)
@@ -117,24 +117,24 @@ def _choose_title(cell: dict[str, Any]) -> str:
 
 def _wrap_question(source: str) -> str:
     """Return a `predict` cell's source with its question wrapped to MAX_WIDTH; other source unchanged."""
-    from natslab.course.lessons import bets
+    from natslab.course.lessons import predictions
 
     line, _, body = source.partition("\n")
     if not line.startswith("%%natslab predict"):
         return source
-    question, options = bets.split_options(body)
+    question, options = predictions.split_options(body)
     for width in range(MAX_WIDTH, MAX_WIDTH - 20, -1):
         lines = textwrap.wrap(" ".join(question), width, break_long_words=False, break_on_hyphens=False)
         wrapped = "\n".join([*lines, *options])
         if (
-            bets.split_options(wrapped)[1] == options
+            predictions.split_options(wrapped)[1] == options
         ):  # no wrapped line may look like an option: "5. How many"
             return f"{line}\n{wrapped}"
     return source
 
 
 def _insert_recall(cells: list[dict[str, Any]]) -> None:
-    """Insert a `%natslab recall` cell after `%load_ext`, if the lesson has bets or tasks and is not 00.
+    """Insert a `%natslab recall` cell after `%load_ext`, in a lesson with predictions or tasks, except 00.
 
     It changes `cells` in place, and does nothing if there is no `%load_ext natslab`.
     """
@@ -157,8 +157,8 @@ def solution_in(source: str) -> str:
     return marks.solution_lines(source)
 
 
-def find_bet(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
-    """Return the question body, answer body and `--band` value of the bet `name`; each "" if missing."""
+def find_prediction(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
+    """Return the question body, answer body and `--band` of the prediction `name`; each "" if missing."""
     question = answer = band = ""
     for cell in notebook["cells"]:
         line, _, body = source_of(cell).partition("\n")
@@ -185,8 +185,8 @@ def find_solution(notebook: dict[str, Any], task: str) -> str:
 
 
 def find_exercises(notebook: dict[str, Any]) -> list[Exercise]:
-    """Return the bets and tasks of a lesson, in order."""
-    from natslab.course.lessons import bets
+    """Return the predictions and tasks of a lesson, in order."""
+    from natslab.course.lessons import predictions
 
     exercises, heading = [], ""
     for number, cell in enumerate(notebook["cells"]):
@@ -196,9 +196,13 @@ def find_exercises(notebook: dict[str, Any]) -> list[Exercise]:
                 source = marks.learner_source(cell)  # a mark looks like a heading
             heading = next(iter(re.findall(r"^#+ (.+)$", source, re.MULTILINE)[-1:]), heading)
         elif match := _EXERCISE.match(source):
-            is_bet = match[1] == "predict"
-            about = bets.parse_bet(match[2], source.partition("\n")[2]).text if is_bet else heading
-            exercises.append(Exercise("bet" if is_bet else "task", match[2], number, about))
+            is_prediction = match[1] == "predict"
+            about = (
+                predictions.parse_prediction(match[2], source.partition("\n")[2]).text
+                if is_prediction
+                else heading
+            )
+            exercises.append(Exercise("bet" if is_prediction else "task", match[2], number, about))
         elif match := _STAGE.match(source):
             exercises.append(Exercise("task", match[1], number, heading, is_stage=True))
     return exercises

@@ -1,4 +1,4 @@
-"""Compare how the cells of a bet's experiment ended with how they ended for the lesson's author."""
+"""Compare how the cells of a prediction's experiment ended with how they ended for the lesson's author."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _MIN_SIMILARITY = 0.6  # of its words, from which a cell counts as an edited cop
 def find_other_ending(
     lesson: Mapping[str, Any], name: str, ran: Sequence[str], errors: Mapping[str, str]
 ) -> tuple[str, str] | None:
-    """Return the actual and the stored error of a cell that the bet `name` is about, if the two differ.
+    """Return the actual and the stored error of a cell that the prediction `name` is about, if they differ.
 
     Each is a type with any JetStream error code, or "" for success. `ran` and `errors` are `Session.cells()`
     and `Session.cell_errors`. Only a cell's latest run counts, whether or not it was edited.
@@ -35,7 +35,7 @@ def find_other_ending(
 
 
 def _stored_errors(lesson: Mapping[str, Any], name: str) -> dict[str, str]:
-    """Return the stored error, or "", by the source of each cell that ran between a bet and its answer."""
+    """Return the stored error, or "", by the source of each cell between a prediction and its answer."""
     cells = [cell for cell in lesson["cells"] if cell.get("execution_count")]
     magic = re.compile(rf"%%natslab (predict|answer)\s+(--\S+[ =]\S+\s+)*{re.escape(name)}(?!\S)")
     bounds = [index for index, cell in enumerate(cells) if magic.match(source_of(cell))] or [0]

@@ -9,7 +9,7 @@ from typing import Any, Literal
 from natslab.course.lessons import marks
 from natslab.course.lessons.notebook_file import source_of, tags_of
 
-#: `outside` acts beyond the lab, or takes minutes. `passive` only reads: a picture, a bet or a check.
+#: `outside` acts beyond the lab, or takes minutes. `passive` only reads: a picture, a prediction or a check.
 Role = Literal["experiment", "solution", "outside", "proof", "measure", "passive"]
 
 CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner

@@ -19,7 +19,7 @@ from natslab._util.generated import may_replace
 from natslab._util.text import available_hint, command
 from natslab.course.lessons import book_mark, course, notebook_file, outdated, outline, progress
 from natslab.course.lessons.copy_digests import digest_notebook, is_unchanged
-from natslab.course.lessons.editions import find_bet, find_exercises, learner_edition, source_of
+from natslab.course.lessons.editions import find_exercises, find_prediction, learner_edition, source_of
 from natslab.course.lessons.sections import NEXT_LINK, cut_sections, read_cuts, with_minutes
 from natslab.errors import CommandError
 
@@ -62,7 +62,7 @@ def in_course_order(names: Iterable[str]) -> list[str]:
 
 
 def _is_author_edition(path: Path) -> bool:
-    """Return whether a notebook has bets or tasks, but not the recall cell of a learner's copy."""
+    """Return whether a notebook has predictions or tasks, but not the recall cell of a learner's copy."""
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError, CommandError):
         notebook = notebook_file.read(path)
         return bool(find_exercises(notebook)) and not any(
@@ -246,17 +246,17 @@ def shipped_lessons_with_cell(source: str) -> list[dict[str, Any]]:
     ]
 
 
-def shipped_lessons_with_bet(bet: str) -> list[dict[str, Any]]:
-    """Return the author's editions of the shipped lessons that have a bet with the name `bet`."""
-    line = f"%%natslab predict {bet}\\n".encode()  # as JSON has it; parsing every lesson would be slow
+def shipped_lessons_with_prediction(prediction: str) -> list[dict[str, Any]]:
+    """Return the author's editions of the shipped lessons that have a prediction of this name."""
+    line = f"%%natslab predict {prediction}\\n".encode()  # as JSON has it; parsing every lesson would be slow
     return [notebook_file.read(path) for path in shipped().glob("*.ipynb") if line in path.read_bytes()]
 
 
-def lesson_with_bet(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
-    """Return the author's edition of the lesson `number` that has `bet`; a notebook without cells if none."""
+def lesson_with_prediction(number: str, prediction: str, folder: Path | None = None) -> dict[str, Any]:
+    """Return the author's edition of the lesson `number` that has `prediction`, or an empty notebook."""
     for name in catalogue(folder):
         notebook = read_author_edition(name, folder) if name[:2] == number else None
-        if notebook is not None and find_bet(notebook, bet)[0]:
+        if notebook is not None and find_prediction(notebook, prediction)[0]:
             return notebook
     return {"cells": []}
 

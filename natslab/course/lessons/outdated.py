@@ -94,7 +94,7 @@ def as_copied(copy: dict[str, Any]) -> dict[str, Any]:
 
 
 def list_exercises(copy: dict[str, Any]) -> list[Exercise]:
-    """Return a copy's bets and tasks in order, each once, without bets that the learner has made invalid."""
+    """Return a copy's predictions and tasks in order, each once, without those the learner made invalid."""
     cells = []
     for cell in copy["cells"]:
         with contextlib.suppress(CommandError):

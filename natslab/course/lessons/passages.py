@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Any
 
-from natslab.course.lessons import bets, editions, marks, what_if
+from natslab.course.lessons import editions, marks, predictions, what_if
 from natslab.course.lessons.notebook_file import source_of, tags_of
 from natslab.course.lessons.sections import sections
 
@@ -68,7 +68,7 @@ def read_passages(notebook: dict[str, Any], title: str) -> list[Passage]:
         if cell["cell_type"] == "markdown":
             _add_markdown(current, source[offset:])
         elif source.startswith("%%natslab predict"):
-            question, _ = bets.split_options(source.partition("\n")[2])
+            question, _ = predictions.split_options(source.partition("\n")[2])
             current.prose += _split_sentences(" ".join(question))
         elif source:
             if not editions.label_of(cell):

@@ -1,4 +1,4 @@
-"""A learner's progress: bets and tasks, in an append-only file beside the lessons (see docs/formats.md)."""
+"""A learner's predictions and tasks, in an append-only file beside the lessons (see docs/formats.md)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ Standing = Literal["sure", "shaky", "new"]
 
 @dataclass
 class Record:
-    """One line of the progress file: an answered bet, or a check of a task.
+    """One line of the progress file: an answered prediction, or a check of a task.
 
     `said` is the learner's guess, and `t` the Unix time. The field names are the file's keys.
     """
@@ -53,8 +53,10 @@ class Record:
     right: bool
     about: str = ""  # the question, or the task's heading
     said: str = ""
-    seen: str = ""  # for a bet the result's sentence; for a task "solution" if that was looked up first
-    values: list[str] = field(default_factory=list)  # for a bet, the individual values of the result
+    seen: str = (
+        ""  # for a prediction the result's sentence; for a task "solution" if that was looked up first
+    )
+    values: list[str] = field(default_factory=list)  # for a prediction, the individual values of the result
     t: float = 0.0
 
 
@@ -206,7 +208,8 @@ def _parse_record(fields: dict[str, Any]) -> Record | None:
 def standings(records: list[Record]) -> dict[tuple[str, str, str], tuple[Standing, Record]]:
     """Return ("sure" or "shaky", the deciding record) by (lesson, kind, id); anything missing is "new".
 
-    A bet is sure if its last answer was right, and a task if it was solved without looking up the solution.
+    A prediction is sure if its last answer was right, and a task if it was solved without looking up
+    the solution.
     """
     results: dict[tuple[str, str, str], tuple[Standing, Record]] = {}
     for record in records:

@@ -33,7 +33,7 @@ class Work:
     records: list[progress.Record] = field(default_factory=list)
 
     def scored_record(self, kind: str, id: str) -> progress.Record | None:
-        """Return a bet's first answer, or a task's first success or else last try; None if there is none."""
+        """Return a prediction's first answer, or a task's first success or else last try; otherwise None."""
         records = [record for record in self.records if (record.kind, record.id) == (kind, id)]
         return next(
             (record for record in records if kind == "bet" or record.right), records[-1] if records else None
@@ -41,7 +41,7 @@ class Work:
 
     @property
     def minutes(self) -> float | None:
-        """The minutes from the first bet or check to the last, without breaks; None with fewer than two."""
+        """The minutes from the first prediction or check to the last, without breaks; None with under two."""
         times = sorted(record.t for key in self.exercises if (record := self.scored_record(*key)))
         gaps = [later - earlier for earlier, later in pairwise(times)]
         return sum(gap for gap in gaps if gap < _MIN_BREAK) / 60 if gaps else None
@@ -69,7 +69,7 @@ class Roster:
         return {name: lessons.get(lesson, Work()) for name, lessons in self.learners.items()}
 
     def exercise_ids(self, lesson: str, kind: str) -> list[str]:
-        """Return the ids of a lesson's bets or tasks, as `kind` selects, in lesson order."""
+        """Return the ids of a lesson's predictions or tasks, as `kind` selects, in lesson order."""
         works = sorted(self.work_in(lesson).values(), key=lambda work: -len(work.exercises))
         return list(
             dict.fromkeys(
@@ -77,8 +77,8 @@ class Roster:
             )
         )
 
-    def missed_bets(self) -> list[list[progress.Record]]:
-        """Return a list of first answers for each bet that anyone missed, the most divisive first."""
+    def missed_predictions(self) -> list[list[progress.Record]]:
+        """Return a list of first answers for each prediction that anyone missed, the most divisive first."""
 
         def disagreement(records: list[progress.Record]) -> int:
             """Return the number of ordered pairs of learners who disagree; right answers all agree."""
@@ -87,13 +87,15 @@ class Roster:
                 for n in Counter(record.right or record.said for record in records).values()
             )
 
-        bets = [
+        predictions = [
             [record for work in self.work_in(lesson).values() if (record := work.scored_record("bet", id))]
             for lesson in self.begun
             for id in self.exercise_ids(lesson, "bet")
         ]
         return sorted(
-            (records for records in bets if not all(n.right for n in records)), key=disagreement, reverse=True
+            (records for records in predictions if not all(n.right for n in records)),
+            key=disagreement,
+            reverse=True,
         )
 
 
@@ -187,7 +189,7 @@ def _read_work(
 
 
 def _add_notebook(notebook: dict[str, Any], works: dict[str, Work]) -> None:
-    """Add a notebook's code cells, run cells, bets and tasks to its lesson's entry in `works`.
+    """Add a notebook's code cells, run cells, predictions and tasks to its lesson's entry in `works`.
 
     The entry is created if needed. Only cells whose id starts with a lesson number count; without any,
     nothing is added.

@@ -19,7 +19,7 @@ CUTS_KEY = "cuts"  # in the metadata `natslab` of a copy made for a plan: the ti
 
 #: Seconds. Only RUN_TIME is measured; the others are assumptions about readers.
 WORD_TIME, CODE_WORD_TIME = 60 / 180, 60 / 100
-RUN_TIME, OUTPUT_TIME, PICTURE_TIME, BET_TIME, TASK_TIME = 1, 5, 20, 30, 180
+RUN_TIME, OUTPUT_TIME, PICTURE_TIME, PREDICTION_TIME, TASK_TIME = 1, 5, 20, 30, 180
 STAGE_TIME = 900
 WHAT_IF_TIME = 40  # to read a question, press its button and study the result
 
@@ -170,7 +170,7 @@ def _cell_seconds(cell: dict[str, Any]) -> float:
     """Return the estimated seconds that a learner needs for a code cell, including its run and output."""
     source = without_solution(source_of(cell)).strip()
     if source.startswith("%%natslab predict"):
-        work = BET_TIME + WORD_TIME * _count_words(source)
+        work = PREDICTION_TIME + WORD_TIME * _count_words(source)
     elif source.startswith("%%natslab check"):
         work = TASK_TIME
     elif source.startswith("%natslab challenge check"):

@@ -15,16 +15,16 @@ from natslab._util.escaping import one_line
 from natslab._util.redaction import redact
 from natslab._util.text import join_names
 from natslab.commands.common import shell_words
-from natslab.course.commands.bet import AnswerCard, evaluate_answer
 from natslab.course.commands.comparison.outcome import OriginalRun, OriginalRuns, Outcome
 from natslab.course.commands.comparison.output import MAX_VALUE, CellOutput, read_output
 from natslab.course.commands.comparison.runs import MeasuredAnswer, RunRecord
+from natslab.course.commands.prediction import AnswerCard, evaluate_answer
 from natslab.course.commands.your_run import YourRunCard
 from natslab.course.lessons.answer_validity import fill_sentence, fits_edits
-from natslab.course.lessons.bets import Answer
 from natslab.course.lessons.lesson_cells import LessonCell
 from natslab.course.lessons.lesson_copy import LessonCopy
 from natslab.course.lessons.pane_cues import Cue
+from natslab.course.lessons.predictions import Answer
 from natslab.course.rewind.outlook import Outlook
 from natslab.course.rewind.shell import Shell
 from natslab.errors import NatslabError

@@ -15,9 +15,9 @@ import psutil
 
 from natslab._util.text import join_names
 from natslab._util.times import find_longest_timer
-from natslab.course.commands.bet import BetCards
 from natslab.course.commands.comparison.outcome import OriginalRun, OriginalRuns, measure_outcomes
 from natslab.course.commands.interference import LatestClicks
+from natslab.course.commands.prediction import PredictionCards
 from natslab.course.commands.pushed_faults import PushedFaults
 from natslab.course.fence.children import PROCESS
 from natslab.course.lessons.destinations import OutsideLesson, list_destinations
@@ -413,7 +413,7 @@ class Rewinder:
 
     async def _ask(self, cell: LessonCell) -> None:
         """Run a cell without output if it is a prediction that the kernel does not know."""
-        if (match := _PREDICTION.match(cell.source)) and match[1] not in self._session.state(BetCards):
+        if (match := _PREDICTION.match(cell.source)) and match[1] not in self._session.state(PredictionCards):
             with contextlib.suppress(Exception), self._shell.muted():  # its answer reports an error
                 await self._shell.run_code(cell.source)
 

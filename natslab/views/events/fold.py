@@ -343,7 +343,7 @@ def _handle_snapshot(state: State, event: Snap) -> None:
 
 
 def _handle_mark(state: State, event: Mark) -> None:
-    """Add an entry for a user's fault command, check or bet, or mark the command's entry as refused.
+    """Add an entry for a user's fault command, check or prediction, or mark the command's entry as refused.
 
     Marks of the kind "run" are ignored.
     """

@@ -284,7 +284,7 @@ def _fault_runs(entry: Entry) -> list[Run]:
 
 
 def _check_runs(entry: Entry) -> list[Run]:
-    """Return the text runs for a passed or failed check, or for a bet."""
+    """Return the text runs for a passed or failed check, or for a prediction."""
     prefix = {"check": "check passed: ", "bet": "prediction: "}.get(entry.verb, "check failed: ")
     return [(prefix, ""), (short_name(entry.items[0], 80), NAME)]
 

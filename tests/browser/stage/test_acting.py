@@ -103,7 +103,7 @@ def test_a_notice_goes_when_it_is_out_of_date_and_a_hint_when_the_lab_ends(open_
     assert notice.is_hidden() and stage.mark("hint").is_hidden()
 
 
-def test_g_key_toggles_ghost_and_bet_marks(open_stage):
+def test_g_key_toggles_ghost_and_prediction_marks(open_stage):
     stage = open_stage(
         full(scene(dot("here", 100), dot("gone", 200, "edge ghost"), dot("said", 300, "bet edge")))
     )

@@ -4,7 +4,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.browser.reader import CARD, FINISHED
-from tests.browser.test_cards import ANSWER, BET
+from tests.browser.test_cards import ANSWER, PREDICTION
 from tests.browser.workbench.conftest import START
 from tests.browser.workbench.test_mistakes import SLOW
 from tests.browser.workbench.test_mistakes import learner as learner
@@ -20,7 +20,7 @@ def click_again(button):
 
 @pytest.mark.gate
 def test_a_card_keeps_the_guess_of_the_first_click(notebook):
-    opened = notebook("double-card.ipynb", ["%load_ext natslab", BET, "n = 2", ANSWER])
+    opened = notebook("double-card.ipynb", ["%load_ext natslab", PREDICTION, "n = 2", ANSWER])
     opened.run(0)
     opened.run(1)
     one, five = (opened.cell(1).get_by_role("button", name=name, exact=True) for name in "15")

@@ -19,7 +19,7 @@ from tests.kit.waiting import wait_until
 pytestmark = [pytest.mark.browser, pytest.mark.soak]
 
 LESSON = "70-class.ipynb"
-BET = "%%natslab predict copies\nHow many copies leave the server?\n- 1\n- 5"
+PREDICTION = "%%natslab predict copies\nHow many copies leave the server?\n- 1\n- 5"
 
 
 def open_lesson(hub, name, tab, class_command):
@@ -27,7 +27,7 @@ def open_lesson(hub, name, tab, class_command):
     sources = [
         "%load_ext natslab\n%natslab up --servers 3",
         class_command,
-        BET,
+        PREDICTION,
         "%natslab view topology",
         "%%natslab answer copies 5\nThe server sent {}.",
         "import time; print('busy'); time.sleep(3600)",

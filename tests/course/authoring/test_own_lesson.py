@@ -61,7 +61,7 @@ def test_documented_review_question_gets_its_answer_from_the_server(tmp_path: Pa
     done = run(
         ["%load_ext natslab\n%natslab up\nimport natslab\nlab = natslab.current()", variant.cell], tmp_path
     )
-    assert done.cells[-1].outputs[-1].data["text/plain"] == variant.bet.options[1] == "3"
+    assert done.cells[-1].outputs[-1].data["text/plain"] == variant.prediction.options[1] == "3"
 
 
 def test_jetstream_task_is_tried_afresh_and_review_questions_run(typed: Typed) -> None:

@@ -12,15 +12,15 @@ import pytest
 from natslab.course.classroom import member, protocol, ticket
 from natslab.course.classroom import teacher as teacher_module
 from natslab.course.classroom.learner import Learner
-from natslab.course.commands import attendance, bet
+from natslab.course.commands import attendance, prediction
 from natslab.course.commands.attendance import run_pushed_fault
-from natslab.course.lessons import bets
+from natslab.course.lessons import predictions
 from natslab.loop import run
 from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import go, until
 
-BET = "How many copies?\n- 1\n- 5"
+PREDICTION = "How many copies?\n- 1\n- 5"
 
 
 class Forward:
@@ -66,7 +66,7 @@ def forward():
 @pytest.fixture(autouse=True)
 def own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    current_session().state(bet.BetCards).clear()
+    current_session().state(prediction.PredictionCards).clear()
     for module, pace in ((protocol, "HEARTBEAT"), (teacher_module, "HEARTBEAT"), (member, "TICK")):
         monkeypatch.setattr(module, pace, 0.1)
     yield
@@ -101,7 +101,7 @@ def join(teacher, tmp_path):
 @pytest.fixture
 def vote():
     def send(learner, choice):
-        prediction = bets.parse_bet("copies", BET)
+        prediction = predictions.parse_prediction("copies", PREDICTION)
         prediction.choose(choice)
         learner.vote(prediction)
 

@@ -19,7 +19,7 @@ from natslab.course.classroom.teacher import Teacher
 from natslab.course.commands import attendance
 from natslab.course.commands.class_cards import VOTES_ACTION, ClassCard
 from natslab.course.commands.interference import find_interference
-from natslab.course.lessons import bets
+from natslab.course.lessons import predictions
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Action, Circle, Group, Scene
 from natslab.errors import LabError, NatslabError
@@ -27,7 +27,7 @@ from natslab.loop import loop, run
 from natslab.playback.followed_view import FollowedView, FollowedViewSender
 from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
-from tests.course.classroom.conftest import BET
+from tests.course.classroom.conftest import PREDICTION
 from tests.kit.foreign import Foreign, go, quiet, until
 from tests.kit.wording import mentions, stable
 
@@ -36,7 +36,7 @@ from tests.kit.wording import mentions, stable
 def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, monkeypatch, vote):
     network = forward(teacher.ticket.port)
     first, second = join("<b>A"), join("<b>A", network.port)
-    room, card = go("natslab class open"), go("natslab predict copies", BET)
+    room, card = go("natslab class open"), go("natslab predict copies", PREDICTION)
     assert "&lt;b&gt;A · &lt;b&gt;A (2)" in room.html(True)
     stored = repr(room._repr_mimebundle_())
     assert teacher.ticket.code not in stored and "(2)" not in stored
@@ -57,7 +57,7 @@ def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, 
     until(lambda: shown.html.count("width:50%") == 2)
 
     run(first.leave())
-    until(lambda: teacher.roster.tally(card.bet).counts == {"1": 0, "5": 1})
+    until(lambda: teacher.roster.tally(card.prediction).counts == {"1": 0, "5": 1})
     go("natslab class close")
     until(lambda: second.over)
     assert not (teacher.roster.people() or teacher.path.exists() or second.path.exists())
@@ -85,7 +85,11 @@ def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     run(curious.client.publish(protocol.FROM_LEARNERS, b"no report"))
     for voted, learner in enumerate((curious, other), 1):
         vote(learner, "5")
-        until(lambda n=voted: teacher.roster.tally(bets.parse_bet("copies", BET)).voted == n)
+        until(
+            lambda n=voted: (
+                teacher.roster.tally(predictions.parse_prediction("copies", PREDICTION)).voted == n
+            )
+        )
     so_far = len(overheard)
     until(lambda: len(overheard) > so_far + 1)
     assert (set(overheard), set(at_hub)) == ({FROM_TEACHER}, {protocol.FROM_LEARNERS})
@@ -129,7 +133,12 @@ def test_shared_view_is_escaped_and_newest_teacher_wins(teacher, join, vote):
     until(lambda: current_session().state(FollowedView).scene is None)  # nor does a pane get it
     run(teacher._broker.stop())  # one of the two teachers rebinds the port
     vote(card.member, "5")
-    until(lambda: all(one.roster.tally(bets.parse_bet("copies", BET)).voted for one in (teacher, second)))
+    until(
+        lambda: all(
+            one.roster.tally(predictions.parse_prediction("copies", PREDICTION)).voted
+            for one in (teacher, second)
+        )
+    )
     run(Member.leave(second))
     until(lambda: teacher.over)
 
@@ -159,14 +168,14 @@ def test_pane_gets_the_teachers_view_without_commands(teacher, join):
         ("1. a\n2. b", [["b", "a"], ["a"]], {"b → a": 1}),
     ],
 )
-def test_votes_are_tallied_for_each_kind_of_bet(options, votes, counts):
+def test_votes_are_tallied_for_each_kind_of_prediction(options, votes, counts):
     roster = Roster()
     for n, said in enumerate(votes):
         roster.add_report(
             Report(str(n), "new", "A", n, [Vote("x", "What?", said, 2), Vote("x", "Who?", ["a"], 3)])
         )
         roster.add_report(Report(str(n), "old", "A", n, [Vote("x", "What?", ["b"], 1)]))
-    assert roster.tally(bets.parse_bet("x", f"What?\n{options}")).counts == counts
+    assert roster.tally(predictions.parse_prediction("x", f"What?\n{options}")).counts == counts
 
 
 @pytest.mark.slow

@@ -19,14 +19,14 @@ from natslab.course.classroom.credentials import default_key_path
 from natslab.course.classroom.learner import Learner
 from natslab.course.classroom.protocol import FROM_LEARNERS, FROM_TEACHER, Closed, Fault, Report, Vote
 from natslab.course.commands import attendance
-from natslab.course.lessons import bets
+from natslab.course.lessons import predictions
 from natslab.loop import loop, run
 from natslab.runtime.session import Session
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 from natslab.servers.tls.signing import Authority
-from tests.course.classroom.conftest import BET
+from tests.course.classroom.conftest import PREDICTION
 from tests.course.classroom.own_servers import OwnServers
 from tests.kit.foreign import go, until
 from tests.kit.streams import refusal
@@ -72,7 +72,7 @@ def open_class(servers):
 
 
 def counts(teacher):
-    return teacher.roster.tally(bets.parse_bet("copies", BET)).counts
+    return teacher.roster.tally(predictions.parse_prediction("copies", PREDICTION)).counts
 
 
 @pytest.mark.slow
@@ -88,7 +88,7 @@ def test_learner_joins_with_the_command_on_the_teachers_card(configure, scheme, 
         assert mentions(refusal(command.replace(card.member.ticket.code, "aaaa-aaaa-aaaa")), "code")
         assert mentions(refusal(command.replace("--tlsca ca.pem", "")), "--tlsca")
         learner = go(command).member
-        go("natslab predict copies", BET).say("5")
+        go("natslab predict copies", PREDICTION).say("5")
     until(lambda: counts(card.member) == {"1": 0, "5": 1})
     assert not (learner._broker.address or card.member._broker.address), "both only dial out"
     assert card.member.ticket.seed not in card.html(True) + servers.result.text()

@@ -10,7 +10,7 @@ import pytest
 
 from natslab.commands import parse
 from natslab.course.commands import evidence
-from natslab.course.commands.bet import AnswerCard
+from natslab.course.commands.prediction import AnswerCard
 from natslab.runtime.lab import Lab
 from natslab.runtime.session import current_session
 from tests.kit.streams import Bench

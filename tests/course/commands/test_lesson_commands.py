@@ -1,4 +1,4 @@
-"""The commands for bets, checks, hints and progress, as a lesson's cells run them."""
+"""The commands for predictions, checks, hints and progress, as a lesson's cells run them."""
 
 import shutil
 
@@ -6,7 +6,7 @@ import pytest
 
 from natslab.commands import parse
 from natslab.course.authoring.masks import open_masks
-from natslab.course.commands import bet, task
+from natslab.course.commands import prediction, task
 from natslab.course.lessons import editions, lessons, progress
 from natslab.errors import CommandError
 from natslab.magics.register import run_action
@@ -15,7 +15,7 @@ from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
 LESSON = "01-publish-subscribe.ipynb"
-BET = "How many?\n- 1\n- 5"
+PREDICTION = "How many?\n- 1\n- 5"
 CHECK = "# hint: Count.\n# hint: Five.\nassert copies == 5, 'too few'"
 
 
@@ -31,7 +31,7 @@ def lesson_folder(handout, tmp_path, monkeypatch):
     shutil.copytree(handout, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / LESSON))
-    current_session().state(bet.BetCards).clear()
+    current_session().state(prediction.PredictionCards).clear()
     current_session().state(task.TaskCards).clear()
     return tmp_path
 
@@ -40,8 +40,8 @@ def check(copies, body=CHECK, name="count"):
     return parse(f"natslab check {name}", body, names={"copies": copies}).run()
 
 
-def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
-    card = go("natslab predict copies", BET)
+def test_wrong_prediction_is_recorded_and_listed_as_shaky(lesson_folder):
+    card = go("natslab predict copies", PREDICTION)
     card.say("1")
     answer = go("natslab answer copies 5")
     assert answer.json() == {
@@ -52,8 +52,8 @@ def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
     assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "prediction")]
 
 
-def test_bet_is_scored_only_if_the_experiment_gave_the_lessons_result(lesson_folder):
-    question, explanations, _ = editions.find_bet(lessons.read_author_edition(LESSON), "copies")
+def test_prediction_is_scored_only_if_the_experiment_gave_the_lessons_result(lesson_folder):
+    question, explanations, _ = editions.find_prediction(lessons.read_author_edition(LESSON), "copies")
     go("natslab predict copies", question).say("1")
     assert go("natslab answer copies 6", explanations).json()["right"] is None
     assert progress.read_records(lesson_folder) == []
@@ -62,7 +62,7 @@ def test_bet_is_scored_only_if_the_experiment_gave_the_lessons_result(lesson_fol
 
 @pytest.mark.lab(fresh=True)  # the other tests expect no lab
 def test_wrong_guess_without_a_stored_result_is_not_scored_after_a_click(lab):
-    go("natslab predict copies", BET).say("1")
+    go("natslab predict copies", PREDICTION).say("1")
     run_action("nats server list")
     assert go("natslab answer copies 5").json()["right"] is False
     run_action("nats pub news extra")
@@ -71,32 +71,32 @@ def test_wrong_guess_without_a_stored_result_is_not_scored_after_a_click(lab):
     assert go("natslab answer copies 1").json()["right"] is True
 
 
-def test_unanswered_bet_is_not_recorded(lesson_folder):
-    go("natslab predict copies", BET)
+def test_unanswered_prediction_is_not_recorded(lesson_folder):
+    go("natslab predict copies", PREDICTION)
     go("natslab answer copies 5")
     assert progress.read_records(lesson_folder) == []
 
 
-def test_rerunning_a_bet_keeps_the_choice_until_it_is_answered():
-    go("natslab predict copies", BET).say("5")
-    assert go("natslab predict copies", BET).bet.guess == ["5"]
+def test_rerunning_a_prediction_keeps_the_choice_until_it_is_answered():
+    go("natslab predict copies", PREDICTION).say("5")
+    assert go("natslab predict copies", PREDICTION).prediction.guess == ["5"]
     go("natslab answer copies 5")
-    assert go("natslab predict copies", BET).bet.guess == []
+    assert go("natslab predict copies", PREDICTION).prediction.guess == []
 
 
 @pytest.mark.parametrize(
     ("body", "choice", "values"),
     [
-        pytest.param(BET, "1", "5", id="wrong"),
-        pytest.param(BET, "5", "5", id="right"),
-        pytest.param(BET, "", "5", id="no choice"),
+        pytest.param(PREDICTION, "1", "5", id="wrong"),
+        pytest.param(PREDICTION, "5", "5", id="right"),
+        pytest.param(PREDICTION, "", "5", id="no choice"),
         pytest.param("How many?", "4", "5", id="number"),
         pytest.param("How many?", "", "5", id="no number"),
         pytest.param("Order?\n1. b\n2. a", "a", "b a", id="order"),
         pytest.param("Who?\n- [ ] a\n- [ ] b", "a", "b", id="several"),
     ],
 )
-def test_bet_card_before_and_after_its_answer(body, choice, values, snapshot):
+def test_prediction_card_before_and_after_its_answer(body, choice, values, snapshot):
     card = go("natslab predict copies", body)
     pages = [card.html(False), card.html(True)]
     if choice:
@@ -104,14 +104,14 @@ def test_bet_card_before_and_after_its_answer(body, choice, values, snapshot):
         pages.append(card.html(True))
     answer = go(f"natslab answer copies {values}")
     card.say("1")
-    assert card.bet.guess == ([choice] if choice else [])
-    assert card.bet.question in answer.html(True) and card.bet.question not in card.html(True)
+    assert card.prediction.guess == ([choice] if choice else [])
+    assert card.prediction.question in answer.html(True) and card.prediction.question not in card.html(True)
     assert "\n".join([*pages, answer.html(True), answer.html(False)]) == snapshot
 
 
 def test_unwritable_progress_file_is_a_warning(lesson_folder):
     (lesson_folder / progress.FILE).mkdir()
-    go("natslab predict copies", BET).say("5")
+    go("natslab predict copies", PREDICTION).say("5")
     for card in (go("natslab answer copies 5"), check(5)):
         assert mentions(repr(card), progress.FILE)
 
@@ -202,7 +202,7 @@ def test_check_finds_a_subscription_by_its_name(lab):
         assert card.verdict.state == "done"
 
 
-def test_lesson_command_counts_bets_and_tasks_and_changes_nothing(lesson_folder):
+def test_lesson_command_counts_predictions_and_tasks_and_changes_nothing(lesson_folder):
     (lesson_folder / LESSON).write_text(work := (lesson_folder / LESSON).read_text().replace("news", "mine"))
     kinds = [item.kind for item in editions.find_exercises(lessons.read_author_edition(LESSON))]
     assert mentions(go("natslab lesson"), LESSON, f"{kinds.count('bet')} predictions", kinds.count("task"))
@@ -243,14 +243,14 @@ def test_only_a_result_within_its_band_matches_the_stored_one(monkeypatch):
 
 
 def test_unforeseen_result_gets_no_explanation():
-    go("natslab predict copies", BET).say("1")
+    go("natslab predict copies", PREDICTION).say("1")
     assert "Fan-out" in go("natslab answer copies 5", "1: Fan-out.").text()
     assert "Fan-out" not in go("natslab answer copies 0", "1: Fan-out.").text()
 
 
 def test_shipped_lesson_is_recognised_without_its_name(monkeypatch):
     monkeypatch.delenv("JPY_SESSION_NAME")
-    question, explanations, _ = editions.find_bet(lessons.read_author_edition(LESSON), "copies")
+    question, explanations, _ = editions.find_prediction(lessons.read_author_edition(LESSON), "copies")
     go("natslab predict copies", question)
     assert go("natslab answer copies 1", explanations).json()["right"] is None
 
@@ -259,15 +259,15 @@ def test_only_the_expected_error_gives_a_result(lesson_folder, monkeypatch):
     name = "11-your-first-stream.ipynb"
     monkeypatch.setenv("JPY_SESSION_NAME", str(lesson_folder / name))
     cells = {cell["id"]: editions.source_of(cell) for cell in lessons.read_author_edition(name)["cells"]}
-    original, bet_name, ran, errors = cells["11-36"], cells["11-36b"].split()[2], [], {}
+    original, prediction_name, ran, errors = cells["11-36"], cells["11-36b"].split()[2], [], {}
     monkeypatch.setattr(current_session(), "cells", lambda: ran)
     monkeypatch.setattr(current_session(), "cell_errors", errors)
 
     def judge(source, error):
         ran.append(source)
         errors[source] = error
-        go(f"natslab predict {bet_name}", BET).bet.replace_guess(["5"])
-        return go(f"natslab answer {bet_name} 5").json()["right"]
+        go(f"natslab predict {prediction_name}", PREDICTION).prediction.replace_guess(["5"])
+        return go(f"natslab answer {prediction_name} 5").json()["right"]
 
     for error in ("CommandError: a typo", "JetStreamError: in use (error 10058)"):
         with pytest.raises(CommandError):

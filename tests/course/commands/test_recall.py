@@ -1,4 +1,4 @@
-"""`%natslab recall`: a missed bet is asked again in a later lesson, and a correct answer is recorded."""
+"""`%natslab recall`: a missed prediction is asked again in a later lesson, and a right answer recorded."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_recall_varies_the_question_and_records_progress(folder: Path, snapshot) -> None:
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)
-    assert [question.bet.id for question in card.questions] == ["copies", "late"]  # no lesson asks for `gone`
+    assert [question.prediction.id for question in card.questions] == [
+        "copies",
+        "late",
+    ]  # no lesson asks for `gone`
     assert_message(text_of(card), snapshot, 3)
     assert card.questions[0].run is not None and card.questions[0].run.result(30) == ["3"]
     card.say("3")
@@ -51,7 +54,7 @@ def test_result_recorded_with_other_wording_is_read_from_the_lesson(path: Path) 
     for exercise in editions.find_exercises(notebook):
         if exercise.kind == "bet":
             question = RecallQuestion(Record(path.name[:2], "bet", exercise.id, False, values=["reworded"]))
-            options = question.original.bet.options
+            options = question.original.prediction.options
             if options and not question.original.band and not all(map(str.isdecimal, options)):
                 assert set(question.note.values) <= set(options), exercise.id
 
@@ -62,9 +65,9 @@ def test_each_recall_uses_different_numbers(folder: Path, monkeypatch: pytest.Mo
     for _ in range(4):
         card = parse("natslab recall").run()
         assert isinstance(card, RecallCard)
-        asked.append(next(one.bet for one in card.questions if one.bet.id == "copies"))
+        asked.append(next(one.prediction for one in card.questions if one.prediction.id == "copies"))
         card.say("1")
-    assert [bet.text.partition(" ")[0] for bet in asked] == ["3", "4", "7", "3"]
+    assert [prediction.text.partition(" ")[0] for prediction in asked] == ["3", "4", "7", "3"]
 
 
 def test_failed_run_falls_back_to_the_lessons_answer(
@@ -94,7 +97,7 @@ def test_unreadable_progress_file_does_not_raise(folder: Path, snapshot) -> None
     assert stable(parse("natslab recall").run()) == snapshot
 
 
-def test_bet_shows_its_position_in_the_lesson(
+def test_prediction_shows_its_position_in_the_lesson(
     folder: Path, monkeypatch: pytest.MonkeyPatch, snapshot
 ) -> None:
     def shown(name: str) -> str:

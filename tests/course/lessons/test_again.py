@@ -1,4 +1,4 @@
-"""Variants of a bet with other values: how their cell is parsed, and which cells are refused."""
+"""Variants of a prediction with other values: how their cell is parsed, and which cells are refused."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ def lesson(*cells: str) -> dict[str, Any]:
 
 def test_each_value_produces_a_question_and_its_code() -> None:
     own, three, four = again.questions(lesson(CELL, CELL.replace("copies", "other", 1)), "copies")
-    assert (own.bet.options, own.cell) == (["1", "5"], "")
-    assert (three.bet.text, three.bet.options) == ("3 listen. How many copies?", ["1", "3"])
+    assert (own.prediction.options, own.cell) == (["1", "5"], "")
+    assert (three.prediction.text, three.prediction.options) == ("3 listen. How many copies?", ["1", "3"])
     assert four.cell == "n = 4\n%nats pub a b\nn"
 
 
@@ -39,7 +39,7 @@ def test_variant_reuses_the_reasons_by_option_position() -> None:
 
 def test_variant_values_may_be_strings_and_tuples() -> None:
     cell = "x: for who, n in ('ann', 1), ('ben', 2)\nHow often does {who} get it?\n---\nn"
-    assert [one.bet.text for one in again.parse_variants(cell)] == [
+    assert [one.prediction.text for one in again.parse_variants(cell)] == [
         "How often does ann get it?",  # not a message
         "How often does ben get it?",  # not a message
     ]
@@ -64,6 +64,6 @@ def test_invalid_variant_is_refused(was: str, now: str, snapshot) -> None:
     assert e.value.hint
 
 
-def test_a_cell_that_names_no_bet_is_refused() -> None:
+def test_a_cell_that_names_no_prediction_is_refused() -> None:
     with pytest.raises(CommandError, match="How many"):
         again.parse_variants("How many?\n- 1\n- 2\n---\n1")

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from natslab.course.lessons import bets, editions, lessons
+from natslab.course.lessons import editions, lessons, predictions
 from natslab.course.lessons.notebook_file import title_of
 from natslab.course.lessons.sections import sections
 from natslab.errors import CommandError
@@ -97,9 +97,9 @@ def test_task_solution_is_the_last_one_above_its_check() -> None:
     assert editions.find_solution(book, "three") == ""
 
 
-def test_bet_description_includes_its_setting() -> None:
-    bet = "%%natslab predict copies\nFive clients listen. How many copies leave the server?\n- 1\n- 5"
-    assert [one.about for one in editions.find_exercises(notebook(bet))] == [
+def test_prediction_description_includes_its_setting() -> None:
+    prediction = "%%natslab predict copies\nFive clients listen. How many copies leave the server?\n- 1\n- 5"
+    assert [one.about for one in editions.find_exercises(notebook(prediction))] == [
         "Five clients listen. How many copies leave the server?"  # not a message
     ]
 
@@ -134,15 +134,15 @@ def test_lesson_is_found_by_number_or_unique_prefix() -> None:
         lessons.resolve_lesson("99")
 
 
-def test_a_bet_is_found_with_its_answer() -> None:
+def test_a_prediction_is_found_with_its_answer() -> None:
     book = notebook(
         "%%natslab predict share\nHow many?\n- 1\n- 2", "%%natslab answer --band 1-2 share {=n}\nIt was {}."
     )
-    assert editions.find_bet(book, "share") == ("How many?\n- 1\n- 2", "It was {}.", "1-2")
-    assert editions.find_bet(book, "shares") == ("", "", "")
+    assert editions.find_prediction(book, "share") == ("How many?\n- 1\n- 2", "It was {}.", "1-2")
+    assert editions.find_prediction(book, "shares") == ("", "", "")
 
 
-def test_lesson_with_bets_gets_a_recall_cell() -> None:
+def test_lesson_with_predictions_gets_a_recall_cell() -> None:
     book = notebook("%load_ext natslab", "%%natslab predict a\nWho?\n- b\n- c")
     assert editions.source_of(editions.learner_edition(book)["cells"][1]) == editions.RECALL
     assert len(editions.learner_edition(notebook("%load_ext natslab"))["cells"]) == 1
@@ -158,4 +158,4 @@ def test_wrapping_a_question_does_not_change_it() -> None:
         for cell in short["cells"]:
             source = editions.source_of(cell)
             if source.startswith("%%natslab predict"):
-                assert max(map(len, bets.split_options(source)[0])) <= editions.MAX_WIDTH, source
+                assert max(map(len, predictions.split_options(source)[0])) <= editions.MAX_WIDTH, source

@@ -13,7 +13,7 @@ from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 from natslab.cli import main
 from natslab.commands import parse
 from natslab.course.authoring.handout import hand_out
-from natslab.course.commands import bet, task
+from natslab.course.commands import prediction, task
 from natslab.course.lessons import lessons, progress
 from natslab.runtime.session import current_session
 from tests.kit.streams import go, refusal
@@ -26,7 +26,7 @@ CELLS = {
     "title": "# Prices",
     "setup": "price = 5",
     "unrelated": "colour = 'red'",
-    "bet": "%%natslab predict cost\nHow much?\n- 1\n- 5",
+    "prediction": "%%natslab predict cost\nHow much?\n- 1\n- 5",
     "gap": f"### BEGIN SOLUTION\n{SOLUTION}\n### END SOLUTION\nprint(total)",
     "check": "%%natslab check double\nassert total == 10, 'too little'\n# hint: Multiply.",
 }
@@ -38,7 +38,7 @@ def folder(tmp_path, monkeypatch):
     (tmp_path / "shipped").mkdir()
     monkeypatch.setattr(lessons, "shipped", lambda: tmp_path / "shipped")
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / "my lessons" / NAME))
-    current_session().state(bet.BetCards).clear()
+    current_session().state(prediction.PredictionCards).clear()
     current_session().state(task.TaskCards).clear()
     return tmp_path / "my lessons"
 
@@ -84,7 +84,7 @@ def test_own_work_does_not_make_a_copy_outdated(folder, without):
 @every_release
 @pytest.mark.parametrize(
     "changes",
-    [{"question": QUESTION}, {"bet": None}, {"check": "%%natslab check double\nassert total == 12"}],
+    [{"question": QUESTION}, {"prediction": None}, {"check": "%%natslab check double\nassert total == 12"}],
     ids=["new question", "dropped prediction", "other check"],
 )
 def test_copy_of_an_earlier_edition_is_outdated(folder, without, changes):
@@ -142,7 +142,7 @@ def ask_for_solution():
 )
 def test_solution_of_a_changed_task_is_refused(folder, without, changes):
     work_in_copy(folder, without)
-    publish(bet=None, **changes)
+    publish(prediction=None, **changes)
     error = refusal(ask_for_solution())
     assert mentions(error, "double", "--start-over")
     card = parse("natslab check double", "assert True").run()
@@ -166,7 +166,10 @@ def test_saved_copy_points_to_the_newer_edition_beside_it(folder, monkeypatch):
 
 def test_counts_are_those_of_the_copy(folder):
     work_in_copy(folder)
-    publish(bet2=CELLS["bet"].replace("cost", "other"), check2="%%natslab check triple\nassert total")
+    publish(
+        prediction2=CELLS["prediction"].replace("cost", "other"),
+        check2="%%natslab check triple\nassert total",
+    )
     assert mentions(go("natslab lesson"), "1 prediction", "1 task", "--start-over")
     assert [entry["id"] for entry in go("natslab progress").json()] == ["cost", "double"]
     assert mentions(go("natslab predict cost", "How much?").place, "1 of 1")

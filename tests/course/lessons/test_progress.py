@@ -12,14 +12,14 @@ from natslab.course.lessons.progress import FILE, Record
 from natslab.errors import CommandError
 
 
-def bet(right: bool, name: str = "copies") -> Record:
+def prediction(right: bool, name: str = "copies") -> Record:
     return Record("01", "bet", name, right, "How many?", said="1", seen="The server sent 5.")
 
 
-def test_latest_answer_determines_a_bets_standing(tmp_path: Path) -> None:
+def test_latest_answer_determines_a_predictions_standing(tmp_path: Path) -> None:
     for right in (False, True, False):
-        assert progress.append_record(tmp_path, bet(right)) == ""
-    assert progress.append_record(tmp_path, bet(True, "late")) == ""
+        assert progress.append_record(tmp_path, prediction(right)) == ""
+    assert progress.append_record(tmp_path, prediction(True, "late")) == ""
     found = progress.standings(progress.read_records(tmp_path))
     assert {key[2]: standing for key, (standing, _) in found.items()} == {"copies": "shaky", "late": "sure"}
 
@@ -34,17 +34,17 @@ def test_completed_task_stays_completed(tmp_path: Path) -> None:
 
 def test_truncated_line_loses_only_its_own_record(tmp_path: Path) -> None:
     path = tmp_path / FILE
-    progress.append_record(tmp_path, bet(True))
-    progress.append_record(tmp_path, bet(True, "late"))
+    progress.append_record(tmp_path, prediction(True))
+    progress.append_record(tmp_path, prediction(True, "late"))
     path.write_bytes(path.read_bytes()[:-20])
-    progress.append_record(tmp_path, bet(True, "echo"))
+    progress.append_record(tmp_path, prediction(True, "echo"))
     assert [note.id for note in progress.read_records(tmp_path)] == ["copies", "echo"]
 
 
 def test_file_in_a_newer_format_is_left_unchanged(tmp_path: Path) -> None:
     path = tmp_path / FILE
     path.write_text(json.dumps({"kind": "progress", "format": 2}) + "\n")
-    assert "format 2" in progress.append_record(tmp_path, bet(True))
+    assert "format 2" in progress.append_record(tmp_path, prediction(True))
     with pytest.raises(CommandError, match="format 2"):
         progress.read_records(tmp_path)
     assert path.read_text().count("\n") == 1
@@ -52,7 +52,7 @@ def test_file_in_a_newer_format_is_left_unchanged(tmp_path: Path) -> None:
 
 def test_unwritable_file_returns_a_warning(tmp_path: Path) -> None:
     (tmp_path / FILE).mkdir()
-    assert "not saved" in progress.append_record(tmp_path, bet(True))
+    assert "not saved" in progress.append_record(tmp_path, prediction(True))
     with pytest.raises(CommandError, match="cannot be read"):
         progress.read_records(tmp_path)
 
@@ -88,7 +88,7 @@ def test_a_damaged_line_is_skipped_and_reported(tmp_path: Path, damage: bytes) -
 )
 def test_reformatted_file_is_read_and_appended_to(tmp_path: Path, text: str) -> None:
     (tmp_path / FILE).write_text(text, encoding="utf-16")
-    assert progress.append_record(tmp_path, bet(True, "a\N{LINE SEPARATOR}b")) == ""
+    assert progress.append_record(tmp_path, prediction(True, "a\N{LINE SEPARATOR}b")) == ""
     problems: list[str] = []
     assert [n.id for n in progress.read_records(tmp_path, problems)] == [
         "copies",

@@ -1,4 +1,4 @@
-"""Bets: the learner predicts what will happen, then the broker decides. The notebook holds no answer."""
+"""Predictions: the learner chooses an outcome, then the broker decides. The notebook holds no answer."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MAX_REASONS = 2  # explanations shown for a wrong guess
 
 
 @dataclass
-class Bet:
+class Prediction:
     """A question about the next run, its options, and the learner's `guess`.
 
     `question` is the last sentence of the text, and `setting` what precedes it.
@@ -31,7 +31,7 @@ class Bet:
     options: list[str] = field(default_factory=list)
     guess: list[str] = field(default_factory=list)
 
-    def carry_over(self, previous: Bet) -> None:
+    def carry_over(self, previous: Prediction) -> None:
         """Copy the guess from `previous` if it asked the same question, as when a cell is run twice."""
         if (previous.text, previous.kind, previous.options) == (self.text, self.kind, self.options):
             self.guess = previous.guess
@@ -65,9 +65,9 @@ class Bet:
 
 @dataclass
 class Answer:
-    """A bet with the observed result (`seen`), for comparing the two."""
+    """A prediction with the observed result (`seen`), for comparing the two."""
 
-    bet: Bet
+    prediction: Prediction
     seen: list[str]
     sentence: str = ""  # describes the result, which replaces any {} in it
     reasons: dict[str, str] = field(default_factory=dict)  # an explanation for each option
@@ -76,10 +76,10 @@ class Answer:
     @property
     def right(self) -> bool:
         """Whether the guess matches the result, or is within `band`; False without a guess."""
-        guess = self.bet.guess
+        guess = self.prediction.guess
         if self.band is not None:
             return len(guess) == 1 and self._is_in_band(guess[0])
-        if self.bet.kind == "several":
+        if self.prediction.kind == "several":
             return bool(guess) and set(guess) == set(self.seen)
         return bool(guess) and [normalize_answer(s) for s in guess] == [
             normalize_answer(s) for s in self.seen
@@ -87,13 +87,13 @@ class Answer:
 
     @property
     def is_outside_band(self) -> bool:
-        """Whether the bet has a `band`, and the result is not within it."""
+        """Whether the prediction has a `band`, and the result is not within it."""
         return self.band is not None and not all(map(self._is_in_band, self.seen))
 
     @property
     def actual_choices(self) -> list[str]:
         """The options that the result confirms: those within the same `band`, or else the result itself."""
-        in_band = [] if self.is_outside_band else list(filter(self._is_in_band, self.bet.options))
+        in_band = [] if self.is_outside_band else list(filter(self._is_in_band, self.prediction.options))
         return in_band or self.seen
 
     @property
@@ -123,7 +123,10 @@ class Answer:
     def describe_guess(self) -> str:
         """Return a sentence with the learner's guess; "" without one."""
         guess = join_names(
-            [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.guess]
+            [
+                f'"{choice}"' if " " in choice and "`" not in choice else choice
+                for choice in self.prediction.guess
+            ]
         )
         return f"You predicted {guess}." if guess else ""
 
@@ -136,21 +139,23 @@ class Answer:
 
         A result that the author has not foreseen gets none of those that were written for other results.
         """
-        foreseen = set(map(normalize_answer, [*self.bet.options, *self.reasons]))
+        foreseen = set(map(normalize_answer, [*self.prediction.options, *self.reasons]))
         is_listed = foreseen.issuperset(map(normalize_answer, self.seen))
-        if self.is_outside_band or (self.bet.kind == "one" and self.band is None and not is_listed):
+        if self.is_outside_band or (self.prediction.kind == "one" and self.band is None and not is_listed):
             return []
-        if self.bet.kind == "several" and self.bet.guess and not self.right:
-            wrong = [o for o in self.bet.options if (o in self.bet.guess) != (o in self.seen)]
+        if self.prediction.kind == "several" and self.prediction.guess and not self.right:
+            wrong = [o for o in self.prediction.options if (o in self.prediction.guess) != (o in self.seen)]
             reasons = [f"{o}: {self.reasons[o]}" for o in wrong if o in self.reasons]
         else:
-            choices = self.bet.guess if self.bet.guess and not self.right else self.actual_choices
+            choices = (
+                self.prediction.guess if self.prediction.guess and not self.right else self.actual_choices
+            )
             reasons = [self.reasons[choice] for choice in choices if choice in self.reasons]
         return reasons[:_MAX_REASONS]
 
 
-def parse_bet(name: str, body: str) -> Bet:
-    """Return the bet in a cell body: a question, then one option per line.
+def parse_prediction(name: str, body: str) -> Prediction:
+    """Return the prediction in a cell body: a question, then one option per line.
 
     `- 5` is an option to choose, `- [ ] billing` one to tick, and `1. sent` one to put in order; without
     options a number is typed. Raises CommandError for a malformed body.
@@ -183,17 +188,17 @@ def parse_bet(name: str, body: str) -> Bet:
             f"The prediction {name} needs at least two options, with no duplicates.", _FORMAT_HINT
         )
     setting, question = _split_last_sentence(" ".join(lines))
-    return Bet(name, question, setting, kinds.pop() if kinds else "number", options)
+    return Prediction(name, question, setting, kinds.pop() if kinds else "number", options)
 
 
 def split_options(body: str) -> tuple[list[str], list[str]]:
-    """Split a bet's body into the lines of the question and the lines from the first option on."""
+    """Split a prediction's body into the lines of the question and the lines from the first option on."""
     lines = body.splitlines()
     index = next((i for i, line in enumerate(lines) if _OPTION.fullmatch(line)), len(lines))
     return lines[:index], lines[index:]
 
 
-def parse_answer(bet: Bet, seen: list[str], body: str, band: str = "") -> Answer:
+def parse_answer(prediction: Prediction, seen: list[str], body: str, band: str = "") -> Answer:
     """Return the `Answer` for a cell body: a sentence with {} for the result, and `option: why` lines.
 
     `band` is an accepted range such as "40-60". Raises CommandError if that is malformed.
@@ -201,11 +206,11 @@ def parse_answer(bet: Bet, seen: list[str], body: str, band: str = "") -> Answer
     reasons, lines = {}, []
     for line in body.splitlines():
         option, colon, text = line.strip().partition(": ")
-        if colon and (option in bet.options or option in seen or re.fullmatch(r"[\d.]+", option)):
+        if colon and (option in prediction.options or option in seen or re.fullmatch(r"[\d.]+", option)):
             reasons[option] = text.strip()
         elif line.strip():
             lines.append(line.strip())
-    return Answer(bet, seen, " ".join(lines), reasons, _parse_band(band) if band else None)
+    return Answer(prediction, seen, " ".join(lines), reasons, _parse_band(band) if band else None)
 
 
 def _split_last_sentence(text: str) -> tuple[str, str]:

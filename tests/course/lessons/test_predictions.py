@@ -1,4 +1,4 @@
-"""Bets: parsing the cell, recording the learner's choice, and checking it against the observed result."""
+"""Predictions: parsing the cell, recording the learner's choice, and checking it against the result."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ import ast
 import pytest
 
 from natslab.course.authoring.masks import open_masks
-from natslab.course.commands.bet import AnswerCard, BetCard
+from natslab.course.commands.prediction import AnswerCard, PredictionCard
 from natslab.course.commands.task import TaskCard
-from natslab.course.lessons import bets
+from natslab.course.lessons import predictions
 from natslab.course.lessons.tasks import Task, Verdict
 from natslab.errors import CommandError
 from tests.kit.wording import mentions
@@ -19,11 +19,11 @@ COPIES = (
 )
 
 
-def test_bet_is_split_into_setting_question_and_options() -> None:
-    bet = bets.parse_bet("copies", COPIES)
-    assert (bet.kind, bet.options) == ("one", ["1", "5", "6"])
-    assert bet.question == "How many copies leave the server?"  # not a message
-    assert bet.setting == "Five clients listen. The publisher sends one message."
+def test_prediction_is_split_into_setting_question_and_options() -> None:
+    prediction = predictions.parse_prediction("copies", COPIES)
+    assert (prediction.kind, prediction.options) == ("one", ["1", "5", "6"])
+    assert prediction.question == "How many copies leave the server?"  # not a message
+    assert prediction.setting == "Five clients listen. The publisher sends one message."
 
 
 @pytest.mark.parametrize(
@@ -35,92 +35,94 @@ def test_bet_is_split_into_setting_question_and_options() -> None:
         ("Who?\r\n* a\r\n* b", "one"),
     ],
 )
-def test_list_syntax_determines_the_bet_kind(body: str, kind: str) -> None:
-    assert bets.parse_bet("x", body).kind == kind
+def test_list_syntax_determines_the_prediction_kind(body: str, kind: str) -> None:
+    assert predictions.parse_prediction("x", body).kind == kind
 
 
 @pytest.mark.parametrize(
     "body", ["", "\n", "- a\n- b", "Who?\n- a", "Who?\n- a\n- a", "Who?\n- a\n- [ ] b", "Who?\n- a\n- b\nwhy"]
 )
-def test_invalid_bet_is_refused(body: str) -> None:
+def test_invalid_prediction_is_refused(body: str) -> None:
     with pytest.raises(CommandError) as e:
-        bets.parse_bet("x", body)
+        predictions.parse_prediction("x", body)
     assert e.value.hint
 
 
 def test_choice_can_be_changed_and_withdrawn() -> None:
-    bet = bets.parse_bet("copies", COPIES)
+    prediction = predictions.parse_prediction("copies", COPIES)
     for said, now in (("1", ["1"]), ("5", ["5"]), ("7", ["5"]), ("5", [])):
-        bet.choose(said)
-        assert bet.guess == now
-    several = bets.parse_bet("who", "Who?\n- [ ] a\n- [ ] b")
+        prediction.choose(said)
+        assert prediction.guess == now
+    several = predictions.parse_prediction("who", "Who?\n- [ ] a\n- [ ] b")
     several.choose("b")
     several.choose("a")
     assert several.guess == ["b", "a"]
 
 
 def test_verdict_shows_choice_result_and_reason(snapshot) -> None:
-    bet = bets.parse_bet("copies", COPIES)
+    prediction = predictions.parse_prediction("copies", COPIES)
     body = "The server sent {}.\n1: One copy leaves the publisher.\n5: One for each."
-    alone = bets.parse_answer(bet, ["5"], body)
+    alone = predictions.parse_answer(prediction, ["5"], body)
     assert (alone.verdict(), alone.explanations(), alone.right) == (
         "The server sent 5.",
         ["One for each."],
         False,
     )
-    bet.choose("1")
-    wrong = bets.parse_answer(bet, ["5"], body)
+    prediction.choose("1")
+    wrong = predictions.parse_answer(prediction, ["5"], body)
     assert mentions(wrong.verdict(), 1, "The server sent 5.") and not wrong.right
     assert wrong.verdict() == snapshot
     assert wrong.explanations() == ["One copy leaves the publisher."]  # not a message
-    bet.choose("5")
-    assert bets.parse_answer(bet, ["5"], body).right
+    prediction.choose("5")
+    assert predictions.parse_answer(prediction, ["5"], body).right
 
 
 def test_verdict_quotes_a_text_choice() -> None:
-    bet = bets.parse_bet("gone", "What becomes of it?\n- kept for later\n- gone")
-    bet.choose("kept for later")
+    prediction = predictions.parse_prediction("gone", "What becomes of it?\n- kept for later\n- gone")
+    prediction.choose("kept for later")
     assert mentions(
-        bets.parse_answer(bet, ["gone"], "It was {}.").verdict(), '"kept for later"', "It was gone."
+        predictions.parse_answer(prediction, ["gone"], "It was {}.").verdict(),
+        '"kept for later"',
+        "It was gone.",
     )
 
 
 def test_multiple_choice_explains_each_wrong_option() -> None:
-    bet = bets.parse_bet("who", "Who gets it?\n- [ ] stats\n- [ ] billing\n- [ ] audit")
-    bet.choose("stats")
-    bet.choose("audit")
-    answer = bets.parse_answer(
-        bet,
+    prediction = predictions.parse_prediction("who", "Who gets it?\n- [ ] stats\n- [ ] billing\n- [ ] audit")
+    prediction.choose("stats")
+    prediction.choose("audit")
+    answer = predictions.parse_answer(
+        prediction,
         ["billing", "audit"],
         "It went to {}.\nstats: one token.\nbilling: a * in the middle.\naudit: all.",
     )
     assert mentions(answer.verdict(), "stats and audit", "It went to billing and audit")
     assert answer.explanations() == ["stats: one token.", "billing: a * in the middle."]  # not a message
-    bet.guess = ["audit", "billing"]
+    prediction.guess = ["audit", "billing"]
     assert answer.explanations() == ["a * in the middle.", "all."]  # not a message
 
 
 def test_random_result_is_checked_against_its_band() -> None:
-    bet = bets.parse_bet("share", "How many of 100 does one worker of two get?")
-    bet.choose("48")
-    answer = bets.parse_answer(bet, ["53"], "It got {}.", "35-65")
+    prediction = predictions.parse_prediction("share", "How many of 100 does one worker of two get?")
+    prediction.choose("48")
+    answer = predictions.parse_answer(prediction, ["53"], "It got {}.", "35-65")
     assert answer.right and answer.describe_result() == "It got 53."  # not a message
-    bet.choose("100")
+    prediction.choose("100")
     assert not answer.right
     with pytest.raises(CommandError):
-        bets.parse_answer(bet, ["53"], "", "about 50")
+        predictions.parse_answer(prediction, ["53"], "", "about 50")
 
 
 def test_number_may_have_thousands_separators() -> None:
-    bet = bets.parse_bet("n", "How many?")
-    bet.choose("1,000")
-    bet.choose("1,000")  # an input field submits on Enter, and again on blur
-    assert bets.parse_answer(bet, ["1000"], "").right
+    prediction = predictions.parse_prediction("n", "How many?")
+    prediction.choose("1,000")
+    prediction.choose("1,000")  # an input field submits on Enter, and again on blur
+    assert predictions.parse_answer(prediction, ["1000"], "").right
 
 
 def test_sanitizer_masks_the_html_of_every_card() -> None:
-    card = BetCard(bets.parse_bet("copies", COPIES))
-    answered = AnswerCard(card, bets.parse_answer(card.bet, ["5"], "{} copies"))
+    card = PredictionCard(predictions.parse_prediction("copies", COPIES))
+    answered = AnswerCard(card, predictions.parse_answer(card.prediction, ["5"], "{} copies"))
     checked = TaskCard(Task("radio", ast.parse("")), Verdict("not yet", "the radio is silent"))
     for shown in (card, answered, checked):
         stored = f'<div class="natslab-result">{shown.html(False)}</div>'
@@ -132,4 +134,4 @@ def test_sanitizer_masks_the_html_of_every_card() -> None:
 
 def test_large_whole_numbers_stay_distinct():
     answers = ["1,000,001", "1000002", "1e3", "0.30000000000000004", "inf"]
-    assert list(map(bets.normalize_answer, answers)) == ["1000001", "1000002", "1000", "0.3", "inf"]
+    assert list(map(predictions.normalize_answer, answers)) == ["1000001", "1000002", "1000", "0.3", "inf"]

@@ -21,8 +21,8 @@ from natslab.course.commands.evidence import Evidence
 from natslab.course.commands.interference import explain_unscored
 from natslab.course.commands.lessons import current_edition
 from natslab.course.commands.stopped_lab import refuse_stopped_lab
-from natslab.course.lessons import bets, editions, outdated, progress
-from natslab.course.lessons.bets import Answer, Bet
+from natslab.course.lessons import editions, outdated, predictions, progress
+from natslab.course.lessons.predictions import Answer, Prediction
 from natslab.errors import CommandError
 from natslab.runtime.session import Session, current_session
 
@@ -51,56 +51,56 @@ def _paragraphs_html(*lines: str) -> str:
     return "".join(f"<p>{inline_markdown(line)}</p>" for line in lines if line)
 
 
-class BetCard(Card):
-    """The card of a bet. It shows the question until the bet is answered; then an AnswerCard takes over."""
+class PredictionCard(Card):
+    """The card of a prediction. It shows the question until an AnswerCard takes over with the result."""
 
-    def __init__(self, bet: Bet, place: str = "") -> None:
+    def __init__(self, prediction: Prediction, place: str = "") -> None:
         """Create the card; `place` gives its position, such as "2 of 3 in this lesson"."""
         super().__init__()
-        self.bet, self.place = bet, place
+        self.prediction, self.place = prediction, place
         self.answer: Answer | None = None
         self.has_answer_card = False
         self._poll: Poll | None = None
 
     def poll(self) -> Poll | None:
-        """Return the bet's Poll in the live class, creating it if the session has joined one; else None.
+        """Return the prediction's Poll, creating it if the session has joined a live class; else None.
 
         The Poll is kept on the card, and returned even after the class was left. Creating it sends a
         learner's existing vote. May rejoin the class from a stored ticket.
         """
         with self._session.activate() as session:
-            is_open = session.state(BetCards).get(self.bet.id) is self  # a recall is private
+            is_open = session.state(PredictionCards).get(self.prediction.id) is self  # a recall is private
             member = attendance.resume() if is_open else None
         if member is not None and (self._poll is None or self._poll.member is not member):
             from natslab.course.commands.class_cards import Poll
 
-            self._poll = Poll(member, self.bet, self)
+            self._poll = Poll(member, self.prediction, self)
         return self._poll
 
     def say(self, what: str) -> None:
-        """Toggle the learner's choice, unless the bet is already answered, and notify the class's poll.
+        """Toggle the learner's choice, unless the prediction is answered, and notify the class's poll.
 
         The workbench's own card replaces the whole guess. Any other action only goes to the poll.
         """
         if self.answer is None and what.startswith(_GUESS_ACTION):
-            self.bet.replace_guess(what.split("\n")[1:])
+            self.prediction.replace_guess(what.split("\n")[1:])
         elif self.answer is None and not what.startswith("\t"):
-            self.bet.choose(what)
+            self.prediction.choose(what)
         if poll := self.poll():
             poll.on_choice(what)
 
     def text(self) -> str:
         """Return the question and its options, without the learner's choice, so that it is deterministic."""
-        bet = self.bet
-        return "\n".join([bet.text, *(f"  - {option}" for option in bet.options)])
+        prediction = self.prediction
+        return "\n".join([prediction.text, *(f"  - {option}" for option in prediction.options)])
 
     def json(self) -> dict[str, object]:
         """Return a dict with the question, its options, the prediction ("said") and the result ("seen")."""
         seen = self.answer.seen if self.answer else None
         return {
-            "question": self.bet.question,
-            "options": self.bet.options,
-            "said": self.bet.guess,
+            "question": self.prediction.question,
+            "options": self.prediction.options,
+            "said": self.prediction.guess,
             "seen": seen,
         }
 
@@ -111,22 +111,26 @@ class BetCard(Card):
         """
         votes = self._poll.html() if self._poll and live else ""
         if live and self.has_answer_card:
-            text = inline_markdown(self.bet.question) if votes else "The question and its result are below."
+            text = (
+                inline_markdown(self.prediction.question)
+                if votes
+                else "The question and its result are below."
+            )
             return f'{self._title_html()}<p class="nl-soft">{text}</p>{votes}'
         return self.without_votes(live) + votes
 
     def without_votes(self, live: bool, heading: str = "") -> str:
         """Return the HTML of the question and options; a live, answered card adds verdict and reasons."""
-        bet, answer, mark = self.bet, self.answer, ""
+        prediction, answer, mark = self.prediction, self.answer, ""
         if answer is not None and live:
-            intro, headline = bet.text, answer.describe_result()
-            if bet.guess:
+            intro, headline = prediction.text, answer.describe_result()
+            if prediction.guess:
                 outcome, state = ("Correct.", "right") if answer.right else ("Incorrect.", "wrong")
                 mark = f'<strong class="nl-outcome nl-{state}">{outcome}</strong> '
                 mark += f'<span class="nl-guess">{inline_markdown(answer.describe_guess())}</span> '
             footer = _paragraphs_html(answer.describe_band(), *answer.explanations())
         else:
-            intro, headline = bet.setting, bet.question
+            intro, headline = prediction.setting, prediction.question
             footer = f'<p class="nl-soft nl-how">{self._instructions()}</p>' if live else ""
         intro_html = f'<p class="nl-soft">{inline_markdown(intro)}</p>' if intro else ""
         question = f'<p class="nl-main">{mark}{inline_markdown(headline)}</p>'
@@ -138,24 +142,24 @@ class BetCard(Card):
 
     def _instructions(self) -> str:
         """Return the HTML that tells the learner what to do next: choose, or run the next cell."""
-        if not self.bet.guess:
-            return f"{_INSTRUCTIONS[self.bet.kind]} The answer will come from the server."
+        if not self.prediction.guess:
+            return f"{_INSTRUCTIONS[self.prediction.kind]} The answer will come from the server."
         return "<strong>Now run the next cell.</strong> Until then you can change your mind."
 
     def _options_html(self, live: bool) -> str:
         """Return the options as HTML: buttons or a number field if `live`, otherwise a plain list."""
-        bet = self.bet
+        prediction = self.prediction
         if not live:
-            items = "".join(f"<li>{inline_markdown(option)}</li>" for option in bet.options)
+            items = "".join(f"<li>{inline_markdown(option)}</li>" for option in prediction.options)
             return f"<ul>{items}</ul>" if items else ""
-        items = "".join(map(self._option_html, range(len(bet.options)))) or self._input_html()
+        items = "".join(map(self._option_html, range(len(prediction.options)))) or self._input_html()
         return f'<ul class="nl-options">{items}</ul>'
 
     def _input_html(self) -> str:
         """Return the HTML of the number field, disabled once answered; "" if answered while empty."""
-        if self.answer and not self.bet.guess:
+        if self.answer and not self.prediction.guess:
             return ""
-        value, name = html.escape("".join(self.bet.guess)), html.escape(self.bet.question)
+        value, name = html.escape("".join(self.prediction.guess)), html.escape(self.prediction.question)
         disabled = " disabled" if self.answer else ""
         return (
             f'<li><input data-say="" inputmode="decimal" value="{value}" aria-label="{name}"{disabled}></li>'
@@ -163,17 +167,25 @@ class BetCard(Card):
 
     def _option_html(self, i: int) -> str:
         """Return the HTML button for option `i`, marked if it was predicted or observed."""
-        bet, answer, option = self.bet, self.answer, self.bet.options[i]
-        all_numeric = all(text.isdecimal() for text in bet.options)  # a number is its own shortcut key
-        chosen, observed = option in bet.guess, answer is not None and option in answer.actual_choices
+        prediction, answer, option = self.prediction, self.answer, self.prediction.options[i]
+        all_numeric = all(text.isdecimal() for text in prediction.options)  # a number is its own shortcut key
+        chosen, observed = option in prediction.guess, answer is not None and option in answer.actual_choices
         missed = answer is not None and chosen and not observed and not answer.right
-        if answer is not None and bet.kind == "order" and chosen:  # every option occurs, so compare positions
-            missed = answer.seen[bet.guess.index(option) :][:1] != [option]
+        if (
+            answer is not None and prediction.kind == "order" and chosen
+        ):  # every option occurs, so compare positions
+            missed = answer.seen[prediction.guess.index(option) :][:1] != [option]
         classes = {"nl-figure": all_numeric, "nl-said": chosen, "nl-seen": observed, "nl-missed": missed}
-        position = f"{bet.guess.index(option) + 1}." if bet.kind == "order" and chosen else str(i + 1)
-        key = "" if all_numeric or (answer is not None and bet.kind != "order") else f"<kbd>{position}</kbd>"
+        position = (
+            f"{prediction.guess.index(option) + 1}." if prediction.kind == "order" and chosen else str(i + 1)
+        )
+        key = (
+            ""
+            if all_numeric or (answer is not None and prediction.kind != "order")
+            else f"<kbd>{position}</kbd>"
+        )
         caption = ""
-        if answer is not None and bet.guess and (chosen or observed):
+        if answer is not None and prediction.guess and (chosen or observed):
             label = "✗ your prediction" if missed else "✓ your prediction" if chosen else "✓ actual result"
             caption = f"<small>{label}</small>"
         return (
@@ -185,11 +197,13 @@ class BetCard(Card):
 
 
 class AnswerCard(Card):
-    """The card that `%%natslab answer` shows: the bet's card with its result, and a link to the evidence."""
+    """The card that `%%natslab answer` shows: the prediction with its result and a link to the evidence."""
 
-    def __init__(self, bet_card: BetCard, answer: Answer, seen_in: Evidence | None = None) -> None:
+    def __init__(
+        self, prediction_card: PredictionCard, answer: Answer, seen_in: Evidence | None = None
+    ) -> None:
         super().__init__()
-        self.bet_card, self.answer, self.seen_in = bet_card, answer, seen_in
+        self.prediction_card, self.answer, self.seen_in = prediction_card, answer, seen_in
         self.opened = False  # whether the picture is expanded
 
     def say(self, what: str) -> None:
@@ -205,13 +219,13 @@ class AnswerCard(Card):
         return "\n".join([self.answer.verdict(), *self.answer.explanations()])
 
     def json(self) -> dict[str, object]:
-        """Return the bet's JSON, plus whether the prediction was "right"."""
-        return {**self.bet_card.json(), "right": self.answer.right}
+        """Return the prediction's JSON, plus whether the prediction was "right"."""
+        return {**self.prediction_card.json(), "right": self.answer.right}
 
     def html(self, live: bool) -> str:
         """Return the card's HTML. Without a kernel the answer is collapsed, so a reader can still guess."""
         if live:
-            return self.bet_card.without_votes(True, heading_html("Result")) + self._picture_html()
+            return self.prediction_card.without_votes(True, heading_html("Result")) + self._picture_html()
         answer = self.answer
         paragraphs = _paragraphs_html(
             answer.describe_result(), answer.describe_band(), *answer.explanations()
@@ -230,9 +244,9 @@ class AnswerCard(Card):
 class UnscoredCard(AnswerCard):
     """The result of an experiment that did not run as its question assumes. It does not judge the guess."""
 
-    def __init__(self, bet_card: BetCard, answer: Answer, cause: str) -> None:
+    def __init__(self, prediction_card: PredictionCard, answer: Answer, cause: str) -> None:
         """Create the card; `cause` is a sentence about what may have interfered."""
-        super().__init__(bet_card, answer)
+        super().__init__(prediction_card, answer)
         self.reason = f"The experiment did not run as the question assumes. {cause}"
 
     def text(self) -> str:
@@ -240,8 +254,8 @@ class UnscoredCard(AnswerCard):
         return f"{self.answer.verdict()}\nNot scored. {self.reason}"
 
     def json(self) -> dict[str, object]:
-        """Return the bet's JSON with the result; "right" is None."""
-        return {**self.bet_card.json(), "seen": self.answer.seen, "right": None}
+        """Return the prediction's JSON with the result; "right" is None."""
+        return {**self.prediction_card.json(), "seen": self.answer.seen, "right": None}
 
     def html(self, live: bool) -> str:
         """Return the card's HTML, without the explanations, which describe the intended experiment."""
@@ -254,13 +268,13 @@ class UnscoredCard(AnswerCard):
         )
 
 
-class BetCards(dict[str, BetCard]):
-    """A session's bet cards, by the bet's name."""
+class PredictionCards(dict[str, PredictionCard]):
+    """A session's prediction cards, by the prediction's name."""
 
 
 @NATSLAB.verb("predict", example="%%natslab predict copies", records="", takes_body=True)
 @click.argument("name")
-def predict(context: Context, name: str) -> BetCard:
+def predict(context: Context, name: str) -> PredictionCard:
     """Ask the learner to predict a result. The cell body has the question, then one option per line.
 
     Write options as `- 5` for a single-choice question, `- [ ] billing` for a multiple-choice question, or
@@ -272,27 +286,27 @@ def predict(context: Context, name: str) -> BetCard:
             "A prediction needs a question.",
             f"Write the question in the cell body, below the line %%natslab predict {name}",
         )
-    cards = context.session.state(BetCards)
-    bet, previous = bets.parse_bet(name, context.body), cards.get(name)
+    cards = context.session.state(PredictionCards)
+    prediction, previous = predictions.parse_prediction(name, context.body), cards.get(name)
     if previous is not None and previous.answer is None:
-        bet.carry_over(previous.bet)
-    _adopt_stored_guess(bet)
-    card = cards[name] = BetCard(bet, _describe_position(name))
+        prediction.carry_over(previous.prediction)
+    _adopt_stored_guess(prediction)
+    card = cards[name] = PredictionCard(prediction, _describe_position(name))
     card.poll()
     return card
 
 
-def _adopt_stored_guess(bet: Bet) -> None:
+def _adopt_stored_guess(prediction: Prediction) -> None:
     """Set the guess that the learner made in the workbench before the cell ran, if there is one."""
     from natslab.playback.card import running_cell_metadata
 
     match running_cell_metadata().get(editions.PREDICTION_KEY):
         case {"guess": [*choices]}:
-            bet.replace_guess([str(choice) for choice in choices])
+            prediction.replace_guess([str(choice) for choice in choices])
 
 
 def _describe_position(name: str) -> str:
-    """Return "N of M in this lesson" for a bet; "" if no lesson is running or it lacks that bet."""
+    """Return "N of M in this lesson" for a prediction; "" if no lesson is running or it lacks that name."""
     names = [item.id for item in outdated.list_exercises(current_edition()) if item.kind == "bet"]
     return f"{names.index(name) + 1} of {len(names)} in this lesson" if name in names else ""
 
@@ -313,26 +327,28 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
     copy leaves the publisher.` The prediction is not scored if a click or another cell has changed the
     result.
     """
-    cards = context.session.state(BetCards)
+    cards = context.session.state(PredictionCards)
     if name not in cards:
         raise CommandError(
             f"The prediction question {name} has not been shown in this kernel yet.",
             f"First run the cell that starts with %%natslab predict {name}, then run the cells below it.",
         )
     card = cards[name]
-    if _follows_bet_directly(name):
+    if _follows_prediction_directly(name):
         raise CommandError(
             "There is no result to compare yet, because no cell has run since the prediction.",
             "First run the cells between the prediction and this cell.",
         )
-    if not seen and card.bet.kind != "several":
+    if not seen and card.prediction.kind != "several":
         raise CommandError(
             f"The actual result for the prediction {name} is missing.",
             f"Pass the observed value as an argument, for example: %%natslab answer {name} {{=count}}",
         )
     # The previous cell may have computed the result.
     refuse_stopped_lab(context, *find_expressions(context.raw_text), *context.session.cells()[-2:-1])
-    observed = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
+    observed = predictions.parse_answer(
+        card.prediction, _flatten_values(seen), context.body or "", band or ""
+    )
     if cause := explain_unscored(context.session, observed):
         return UnscoredCard(card, observed, cause)
     is_new = card.answer is None  # a repeated experiment shows the result of the same guess again
@@ -340,10 +356,11 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
     card.has_answer_card = True
     card.again()
     result = AnswerCard(card, card.answer, evidence.find_evidence(context.raw_text))
-    if is_new and card.bet.guess and (lesson := progress.current_lesson()) is not None:
+    if is_new and card.prediction.guess and (lesson := progress.current_lesson()) is not None:
         note = progress.Record(
-            lesson.name[:2], "bet", name, card.answer.right, card.bet.text,
-            said=", ".join(card.bet.guess), seen=card.answer.describe_result(), values=card.answer.seen,
+            lesson.name[:2], "bet", name, card.answer.right, card.prediction.text,
+            said=", ".join(card.prediction.guess), seen=card.answer.describe_result(),
+            values=card.answer.seen,
         )  # fmt: skip
         if problem := progress.append_record(lesson.parent, note):
             result.warn(problem)
@@ -356,13 +373,15 @@ def evaluate_answer(session: Session, source: str) -> Answer:
     """Return the result of a `%%natslab answer` cell, without scoring or showing it. Raises CommandError."""
     line, _, body = source.lstrip().partition("\n")
     values = parse_command(line).values
-    if (card := session.state(BetCards).get(values.get("name", ""))) is None:
+    if (card := session.state(PredictionCards).get(values.get("name", ""))) is None:
         raise CommandError("The prediction has not been shown in this kernel yet.", "Run its cell first.")
-    return bets.parse_answer(card.bet, _flatten_values(values["seen"]), body, values["band"] or "")
+    return predictions.parse_answer(
+        card.prediction, _flatten_values(values["seen"]), body, values["band"] or ""
+    )
 
 
-def _follows_bet_directly(name: str) -> bool:
-    """Return whether the cell that ran just before this one is this bet's `predict` cell."""
+def _follows_prediction_directly(name: str) -> bool:
+    """Return whether the cell that ran just before this one is this prediction's `predict` cell."""
     cells = current_session().cells()
     return len(cells) > 1 and re.match(rf"%%natslab predict\s+{re.escape(name)}\s*\n", cells[-2]) is not None
 
