@@ -29,6 +29,7 @@ PARTS = {
     "languages": Part("course/lessons/ tools/ why/", 3),
     "real-tools": Part("real_cli/ real_tools/ operations/", 3),
     "installation": Part("test_", 2),
+    "newest": Part("test_newest_versions.py", 3),
     "course": Part("course/"),
     "challenges": Part("course/challenges/", 3),
     "playground": Part("course/playground/", 3),

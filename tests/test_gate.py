@@ -64,6 +64,20 @@ def test_the_book_runs(runs):
     assert run.nbval and run.expression == "True"
 
 
+@pytest.mark.parametrize(("failing", "has_tested"), [("ruff", False), ("mypy", False), ("pytest", True)])
+def test_only_a_failed_linter_stops_the_gate(failing, has_tested, tmp_path):
+    (tmp_path / "bin").mkdir()
+    for name in ("pip", "ruff", "mypy", "node", "pytest", "python"):
+        program = tmp_path / "bin" / name
+        program.write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/{name}.log\nexit {int(name == failing)}\n')
+        program.chmod(0o755)
+    (tmp_path / ".installed").touch()
+    command = ["make", "gate", f"VENV={tmp_path}", "LINT_MODULES=", "NODE_MODULES=", "INSTALL_INPUTS="]
+    assert subprocess.run(command, cwd=ROOT, capture_output=True).returncode != 0
+    assert (tmp_path / "pytest.log").exists() == has_tested
+    assert has_tested == any("tests/browser" in log.read_text() for log in tmp_path.glob("python.log"))
+
+
 def test_the_parts_of_the_soak_have_every_test_once():
     files = [
         file for file in (ROOT / "tests").rglob("test_*.py") if file.parts[len(ROOT.parts) + 1] != "data"

@@ -2,19 +2,29 @@
 
 import os
 import re
-import shutil
 import signal
 import socket
 import subprocess
 import sys
 import tomllib
 import urllib.request
-from pathlib import Path
 
 import pytest
 
 import natslab
 from tests.kit.checkout import ROOT, copy_checkout
+from tests.kit.installing import (
+    CONSTRAINTS,
+    assert_colours_tracebacks,
+    assert_runs_the_quick_start,
+    find_unpinned,
+    run,
+)
+from tests.kit.installing import env as env
+from tests.kit.installing import programs as programs
+from tests.kit.installing import repository as repository
+from tests.kit.installing import source as source
+from tests.kit.installing import wheel as wheel
 
 PAGE = (ROOT / "docs/installation.md").read_text(encoding="utf-8")
 RECIPES = {
@@ -22,6 +32,11 @@ RECIPES = {
     for section in PAGE.split("\n## ")
     for block in re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
 }
+
+PLATFORMS = [
+    "x86_64-manylinux_2_28", "aarch64-manylinux_2_28", "aarch64-apple-darwin", "x86_64-apple-darwin",
+    "x86_64-pc-windows-msvc",
+]  # fmt: skip
 
 
 def test_page_has_every_recipe_and_the_required_versions():
@@ -39,51 +54,6 @@ def test_page_has_every_recipe_and_the_required_versions():
     rows = re.findall(r"^\| (\S+) \|(.*)", PAGE, re.MULTILINE)
     stated = {name.lower() + versions for name, row in rows for versions in re.findall(r"`(>=.*?)`", row)}
     assert stated - required == {"pytest>=7.4"}  # a plain install has no pytest; see test_versions.py
-
-
-def run(script, folder, env=None):
-    subprocess.run(["sh", "-exc", script], cwd=folder, env=env, check=True)
-
-
-@pytest.fixture(scope="module")
-def repository(tmp_path_factory):
-    folder = copy_checkout(tmp_path_factory.mktemp("repository"))
-    run("git init -q; git add .; git -c user.name=test -c user.email= commit -qm test --no-gpg-sign", folder)
-    return folder
-
-
-@pytest.fixture(scope="module", params=["wheel", "git"])
-def source(request, repository):
-    if request.param == "git":
-        return f"git+file://localhost{repository}"  # the pip of Python 3.11 requires a host
-    subprocess.run([sys.executable, "-m", "build"], cwd=repository, check=True)  # by way of the sdist
-    return next(repository.glob("dist/*.whl")).as_uri()
-
-
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory):
-    """A folder with uv and python3."""
-    folder = tmp_path_factory.mktemp("programs")
-    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", folder, "uv"], check=True)
-    (folder / "bin/python3").symlink_to(Path(sys.executable).resolve())
-    return folder / "bin"
-
-
-@pytest.fixture
-def env(tmp_path, programs):
-    """The variables of a user who has not installed natslab."""
-    inherited = {
-        name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")
-    }
-    yield inherited | {
-        "PATH": f"{tmp_path}/bin:{programs}:/usr/bin:/bin",
-        "UV_TOOL_DIR": str(tmp_path / "tools"),
-        "UV_TOOL_BIN_DIR": str(tmp_path / "bin"),
-        "JUPYTER_CONFIG_DIR": str(tmp_path / "config"),
-        "JUPYTER_RUNTIME_DIR": str(tmp_path / "runtime"),
-        "BROWSER": "true",
-    }
-    shutil.rmtree(tmp_path)  # hundreds of megabytes
 
 
 def is_listening(port):
@@ -110,12 +80,6 @@ def assert_opens_the_course(command, folder, env, wait_for):
             process.communicate()
 
 
-def assert_colours_tracebacks(python, folder):
-    command = [python, "-m", "IPython", "--colors=neutral", f"--ipython-dir={folder}", "-c", "'a'.name"]
-    shown = subprocess.run(command, capture_output=True, text=True, check=False).stdout
-    assert "AttributeError" in shown and "\x1b[" in shown and "^[" not in shown
-
-
 @pytest.mark.slow
 def test_the_installed_packages_colour_a_traceback(tmp_path):
     assert_colours_tracebacks(sys.executable, tmp_path)
@@ -139,12 +103,20 @@ def test_recipe_works(name, source, env, tmp_path, wait_for):
 
 
 @pytest.mark.soak
+def test_the_quick_start_runs_with_the_pinned_versions(source, env, tmp_path):
+    run(f"python3 -m venv . && pip install -q -c '{CONSTRAINTS}' 'natslab[lab] @ {source}'", tmp_path, env)
+    assert find_unpinned(tmp_path / "bin/python") == {}
+    assert_runs_the_quick_start(tmp_path, env)
+
+
+@pytest.mark.soak
 def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_path, wait_for):
     run(f"git clone -q --depth 1 {repository.as_uri()} clone", tmp_path, env)
     clone = tmp_path / "clone"
     env.pop("MAKEFLAGS", None)
     assert_opens_the_course("make lab", clone, env, wait_for)
     assert_colours_tracebacks(clone / ".venv/bin/python", tmp_path)
+    assert find_unpinned(clone / ".venv/bin/python") == {}
     run("echo 'console.log(\"just-pulled\");' >> labextension/src/index.ts", clone)
     run("make .venv/.installed-lab; grep -rq just-pulled .venv/share/jupyter/labextensions", clone, env)
     assert not (clone / "labextension/node_modules").exists()
@@ -165,3 +137,12 @@ def test_intel_macs_need_no_compiler(extras, env, tmp_path):
     run(f"{resolve} pyproject.toml {extras} -o '{tmp_path}/chosen.txt'", ROOT, env)
     # nkeys has no wheel, but is pure Python.
     run(f"{resolve} chosen.txt --only-binary :all: --no-binary nkeys", tmp_path, env)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("platform", PLATFORMS)
+def test_the_pinned_versions_need_no_compiler(platform, env, tmp_path):
+    for python in re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text(encoding="utf-8")):
+        resolve = f"uv pip compile -q --python-platform {platform} --python-version {python}"
+        run(f"{resolve} pyproject.toml --extra lab -c constraints.txt > '{tmp_path}/chosen.txt'", ROOT, env)
+        run(f"{resolve} chosen.txt --only-binary :all: --no-binary nkeys >/dev/null", tmp_path, env)

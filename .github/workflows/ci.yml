@@ -6,7 +6,7 @@ on:
   pull_request:
   schedule:
     - cron: "43 1 * * *" # make test-all
-    - cron: "17 3 * * 0" # the parts of make soak, side by side
+    - cron: "17 3 * * 0" # the parts of make soak, side by side; one installs the newest releases
 
 permissions:
   contents: read
@@ -30,7 +30,7 @@ jobs:
           SCHEDULE: ${{ github.event.schedule }}
         run: |
           case $SCHEDULE in
-            "") names=gate ;;
+            "") names="lint $(sed -n 's/^GATE := //p' Makefile)" ;; # the parts of make gate, side by side
             "17 3 * * 0") names=$(python3 tests/soak_parts.py) ;;
             *) names=test-all ;;
           esac
@@ -43,7 +43,7 @@ jobs:
       matrix:
         target: ${{ fromJSON(needs.targets.outputs.names) }}
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'schedule' && 120 || 90 }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 150 || 60 }}
     # .ci/run installs Debian's packages, as root.
     container:
       image: python:3.11-bookworm
@@ -80,10 +80,10 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
-      - run: python -m pip install --prefer-binary -e ".[lab,test]"
-      - name: Run the quick tests
+      - run: python -m pip install -c constraints.txt -e ".[lab,test]"
+      - name: Run the fast tests
         run: >-
-          python -m pytest -p no:nbval -q -n logical --dist loadfile -m "not live" tests --ignore=tests/browser
+          python -m pytest -p no:nbval -q -n logical --dist loadfile -m "not slow" tests --ignore=tests/browser
           --ignore=tests/benchmarks --ignore=tests/data --ignore=tests/notebooks --ignore=tests/windows
       - name: Test processes, files and channels
         if: ${{ !cancelled() }}

@@ -27,6 +27,11 @@ jobs:
           name: dist
           path: dist/
           if-no-files-found: error
+      - uses: actions/upload-artifact@v4
+        with:
+          name: constraints
+          path: constraints.txt
+          if-no-files-found: error
 
   # These jobs run none of the repository's code, because they may publish.
   index:
@@ -54,6 +59,9 @@ jobs:
         with:
           name: dist
           path: dist/
-      - run: gh release create "$GITHUB_REF_NAME" dist/* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
+      - uses: actions/download-artifact@v4
+        with:
+          name: constraints
+      - run: gh release create "$GITHUB_REF_NAME" dist/* constraints.txt --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
         env:
           GH_TOKEN: ${{ github.token }}

@@ -13,6 +13,7 @@ import pytest
 from natslab.course.lessons import lessons, progress
 from tests.kit import workshop
 from tests.kit.checkout import copy_checkout
+from tests.kit.installing import find_unpinned
 
 pytestmark = [
     pytest.mark.soak,
@@ -70,6 +71,10 @@ def image(tmp_path_factory):
     image.run("pip", "install", "--quiet", "--no-cache-dir", "-r", "binder/requirements.txt", **network)
     image.run("bash", "binder/postBuild", **network)
     return image
+
+
+def test_the_image_has_the_pinned_versions(image):
+    assert find_unpinned(image.home.parent / "env/bin/python") == {}
 
 
 def test_the_image_keeps_no_npm_files(image):
