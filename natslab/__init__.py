@@ -12,7 +12,6 @@ import importlib
 import sys
 from typing import TYPE_CHECKING, Any
 
-from natslab._compat import moved_modules
 from natslab._patches import lazy_aiohttp, pytest_internals
 from natslab._util.shadowing import ESSENTIAL, reject_shadowing
 from natslab.errors import (
@@ -28,6 +27,7 @@ from natslab.errors import (
 )
 
 if TYPE_CHECKING:
+    from natslab import events
     from natslab.auth.grant import AuthRequest, Grant
     from natslab.clients.jsapi import JetStreamError
     from natslab.clients.work import report_ready, sending, working
@@ -41,13 +41,11 @@ if TYPE_CHECKING:
     from natslab.runtime.session import Session
     from natslab.runtime.session import current_lab as current
     from natslab.servers.process.binary import version as server_version
-    from natslab.tape import event as events
     from natslab.tape.subject import matches
     from natslab.tools.explorer.explorer import explore
     from natslab.tools.explorer.result import Exploration
 
 __version__ = "0.7.0"
-moved_modules.install()
 pytest_internals.skip_assert_rewriting()
 __all__ = [
     "Attached", "AuthRequest", "Cancelled", "ClientError", "CommandError", "Exploration", "Grant",
@@ -72,7 +70,7 @@ _LAZY = {
     "Session": ("natslab.runtime.session", "Session"),
     "View": ("natslab.playback.view", "View"),
     "attach": ("natslab.commands.lab.attach", "attach"),
-    "current": ("natslab.runtime.lab", "current"),
+    "current": ("natslab.runtime.session", "current_lab"),
     "explore": ("natslab.tools.explorer.explorer", "explore"),
     "matches": ("natslab.tape.subject", "matches"),
     "open": ("natslab.runtime.lab", "open"),
@@ -88,12 +86,12 @@ def __dir__() -> list[str]:
 
 
 def __getattr__(name: str) -> Any:
-    """Import and return a lazy public name or a moved module; else raise AttributeError.
+    """Import and return a lazy public name; else raise AttributeError.
 
     `Lab`, `attach`, `current` and `open` also set a default frontend that runs the views' buttons.
     """
-    if f"natslab.{name}" in moved_modules.MOVED:
-        return importlib.import_module(f"natslab.{name}")
+    if name == "events":
+        return importlib.import_module("natslab.events")
     if name not in _LAZY:
         raise AttributeError(f"module 'natslab' has no attribute {name!r}")
     module_name, attribute = _LAZY[name]

@@ -107,8 +107,7 @@ def project(tmp_path, monkeypatch):
     write_files(tmp_path, *hatch_build.BUNDLES, f"{hatch_build.EXTENSION}/package.json")
     for name in ("pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "natslab/__init__.py"):
         shutil.copy(ROOT / name, tmp_path / name)
-    for name in ("natslab/_compat", "website"):
-        shutil.copytree(ROOT / name, tmp_path / name)
+    shutil.copytree(ROOT / "website", tmp_path / "website")
     return tmp_path
 
 

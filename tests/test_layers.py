@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[1] / "natslab"
 GROUPS = {"course", "operations", "tools"}
 #: From the lowest layer to the highest. Packages in one line do not import each other.
 ORDER = [
-    "_compat _patches _system errors",
+    "_patches _system errors",
     "_util",
     "loop",
     "explain",
@@ -25,7 +25,7 @@ ORDER = [
     "clients",
     "servers",
     "tape",
-    "sources",
+    "events sources",
     "views why",
     "frontend",
     "playback",
@@ -99,8 +99,6 @@ EXCEPTIONS = {
     "why.remedies": {"course.lessons.lessons"},
     # A snippet is masked in the language in which it runs. These modules only parse text.
     "course.lessons.work_secrets": {"tools.snippets.pasting.code", "tools.snippets.pasting.extraction"},
-    # Nothing imports this module, which only serves programs written for release 0.1.
-    "_compat.labs": {"runtime.session"},
     # An error's text is escaped and redacted.
     "errors": {"_util.escaping", "_util.redaction"},
     # These read the version, which is in natslab/__init__.py.
@@ -210,7 +208,6 @@ def test_the_diagram_of_the_architecture_has_every_layer_in_order() -> None:
 def test_every_package_has_a_folder_of_tests() -> None:
     packages = [name for name in LAYER if (ROOT / name.replace(".", "/")).is_dir()]
     folders = {name: ROOT.parent / "tests" / name.lstrip("_").replace(".", "/") for name in packages}
-    folders["_compat"] = ROOT.parent / "tests" / "released"
     assert [name for name, path in folders.items() if not any(path.glob("test_*.py"))] == []
 
 

@@ -19,14 +19,6 @@ from natslab._util.xdg import xdg_home
 from tests.kit import workshop
 
 ROOT = Path(__file__).parents[1]
-#: A name from each import path that a release documented, and that has moved since.
-FORMER_NAMES = {
-    "natslab.challenges.attempt": "Attempt", "natslab.challenges": "workloads", "natslab.checks": "restart",
-    "natslab.drill": "Drill", "natslab.events": "Pub", "natslab.exercises.shop": "Shop", "natslab.lab": "Lab",
-    "natslab.peers.catalogue": "find", "natslab.peers.rabbitmq": "start_rabbitmq",
-    "natslab.peers.redis": "start_redis", "natslab.practice": "Shop", "natslab.servers.binary": "version",
-    "natslab.servers.jsapi": "JetStreamError",
-}  # fmt: skip
 
 
 @pytest.fixture(scope="module")
@@ -79,12 +71,11 @@ def test_the_wheel_and_its_extension_have_the_version_of_the_package(wheel: Path
 
 
 @pytest.mark.slow
-def test_mypy_follows_the_former_public_paths(wheel: Path, tmp_path: Path) -> None:
+def test_mypy_finds_the_types_in_the_wheel(wheel: Path, tmp_path: Path) -> None:
     venv.create(tmp_path / "venv")
     (packages,) = (tmp_path / "venv").glob("lib/*/site-packages")
     zipfile.ZipFile(wheel).extractall(packages)
-    lines = [f"from {module} import {name}" for module, name in FORMER_NAMES.items()]
-    lines += ["from natslab import checks", "checks.step(1)"]
+    lines = ["from natslab import Lab, events", "events.Pub, Lab.up(3)", "events.Snap(what=1)"]
     (tmp_path / "program.py").write_text("\n".join(lines))
     python = tmp_path / "venv" / "bin" / "python"
     done = subprocess.run(

@@ -3,13 +3,14 @@
 import inspect
 import pkgutil
 import re
+import typing
 from pathlib import Path
 
 import pytest
 
 import natslab
-from natslab._compat.moved_modules import current_path
 from natslab.course.lessons.editions import source_of
+from natslab.tape import event
 from tests.released.checks import read_json
 from website import api
 
@@ -23,6 +24,8 @@ def read_texts():
     """Return the manual, which includes the commands' help, the lessons and the reference, by name."""
     pages = [ROOT / "README.md", *ROOT.glob("docs/*.md")]
     texts = {page.name: page.read_text(encoding="utf-8") for page in pages if page.name != "architecture.md"}
+    # The first column of its tables has what no longer works.
+    texts["upgrading.md"] = re.sub(r"(?m)^\|[^|]*", "", texts["upgrading.md"])
     for lesson in ROOT.glob("natslab/notebooks/*.ipynb"):
         texts[lesson.name] = "\n".join(map(source_of, read_json(lesson)["cells"]))
     for name, target, members in ENTRIES:
@@ -48,7 +51,9 @@ def is_documented(path):
     if inspect.ismodule(target):
         return hasattr(target, "State") or any(f"{e.name}.".startswith(f"{path}.") for e in ENTRIES)
     return path in ("natslab.__all__", "natslab.__version__") or any(
-        entry.target is target or (entry.target is pkgutil.resolve_name(owner) and has_member(entry, last))
+        entry.target is target
+        or (entry.target is pkgutil.resolve_name(owner) and has_member(entry, last))
+        or (last in entry.members and getattr(entry.target, last) is target)  # a module exports it
         for entry in ENTRIES
     )
 
@@ -69,7 +74,7 @@ def is_package(name):
 
 def find_undocumented(text):
     """Return the names in a text that the reference lacks: paths, `lab.NAME` and `lab.NAME.NAME`."""
-    missing = {p for p in find_paths(text) if not (is_documented(p) or is_documented(current_path(p)))}
+    missing = {p for p in find_paths(text) if not is_documented(p)}
     for first, second in re.findall(r"(?:(?<![\w./-])lab|current\(\))\.(\w+)(?:\([^()]*\))?\.?(\w*)", text):
         if first in ("backup", "html", "ipynb", "py", "tape") and not second:  # file names
             continue
@@ -89,17 +94,6 @@ def result_type(name):
         filter(None, (getattr(member, key, None) for key in ("fget", "func", "__func__"))), member
     )
     return re.sub(r"\w+\.", "", function.__annotations__["return"])
-
-
-def test_only_the_upgrade_notes_use_a_former_path():
-    current = ("natslab.events", "natslab.testing.plugin")  # public names of modules that lie elsewhere
-    users = {
-        place
-        for place, text in TEXTS.items()
-        for path in find_paths(text)
-        if current_path(path) != path and not path.startswith(current)
-    }
-    assert users == {"upgrading.md"}
 
 
 def test_the_reference_has_every_name_that_users_are_shown():
@@ -126,3 +120,15 @@ def test_the_reference_has_every_export_and_every_class_that_a_lab_returns():
     assert [name for name in natslab.__all__ if not is_documented(f"natslab.{name}")] == []
     returned = {word for name in LAB.members for word in re.findall(r"[A-Z]\w+", result_type(name))}
     assert returned - CLASSES.keys() <= {"Any", "None", "Path"}
+
+
+@pytest.mark.slow
+def test_every_export_can_be_imported_and_completed():
+    assert all(getattr(natslab, name) for name in natslab.__all__)
+    assert set(natslab.__all__) <= set(dir(natslab))
+    assert natslab.matches("orders.*", "orders.new")
+    assert re.fullmatch(r"\d+\.\d+\.\d+.*", natslab.server_version())
+
+
+def test_every_kind_of_event_is_exported():
+    assert all(getattr(natslab.events, kind.__name__) is kind for kind in typing.get_args(event.Event))

@@ -87,7 +87,7 @@ def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path)
     names = {entry.name for entry in entries if not inspect.ismodule(entry.target)}
     for name, target, members in entries:
         names |= {f"{target.__name__ if inspect.ismodule(target) else name}.{member}" for member in members}
-    assert {"natslab.Lab.cut", "natslab.tape.event.Pub"} <= names
+    assert {"natslab.Lab.cut", "natslab.events.Pub"} <= names
     assert sorted(name for name in names if f'id="{name}"' not in reference) == []
     assert 'id="natslab.Lab.catch_up"' not in reference
 
@@ -98,8 +98,8 @@ def test_reference_shows_no_internal_module_or_attribute(built: Path) -> None:
         return read_page(built, f"api/{page}.html").find(id=name).text
 
     assert "natslab.servers" not in signature("security", "natslab.servers.config.server.User")
-    assert "natslab.events.Pub" in signature("events", "natslab.tape.event.Pub")
-    assert "factory" not in signature("events", "natslab.tape.event.Pub")
+    assert "natslab.events.Pub" in signature("events", "natslab.events.Pub")
+    assert "factory" not in signature("events", "natslab.events.Pub")
     assert "natslab.tools.peers.redis.start_redis" in signature(
         "checks", "natslab.tools.peers.redis.start_redis"
     )

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import natslab
 
 #: The objects on each page, by its file name and title. The rest of `natslab.__all__` is on the last page.
-#: Whatever is listed becomes public with the next release, so a colon limits an object to some members.
+#: Whatever is listed is public, so a colon limits an object to some members.
 _PAGES = {
     ("lab", "Labs"): [
         "natslab.Lab", "natslab.current", "natslab.LabServer", "natslab.Program",
@@ -47,8 +47,8 @@ _PAGES = {
         "natslab.playback.recording.Block: start stop", "natslab.attach", "natslab.Attached",
     ],
     ("testing", "Tests and faults"): [
-        "natslab.testing.plugin.nats_lab", "natslab.testing.plugin.nats_url",
-        "natslab.testing.plugin.nats_lab_session", "natslab.explore", "natslab.Exploration",
+        "_natslab_pytest.nats_lab", "_natslab_pytest.nats_url",
+        "_natslab_pytest.nats_lab_session", "natslab.explore", "natslab.Exploration",
         "natslab.tools.explorer.result.Finding", "natslab.testing.drill",
     ],
     ("checks", "Lessons and challenges"): [
@@ -78,10 +78,9 @@ _CONSTRUCTED = {
     "natslab.extend.Table", "natslab.testing.drill.Drill",
 }  # fmt: skip
 
-#: What to write before a name in place of its module: the path to import it by, or nothing for a fixture.
-_PREFIXES = {"natslab.tape.event": "natslab.events.", "natslab.testing.plugin": ""}
-#: Users only receive objects of these classes, so their modules are not public.
+#: Users only receive these fixtures and objects of these classes, so their modules are not public.
 _RECEIVED_FROM = (
+    "_natslab_pytest",
     "natslab.auth", "natslab.clients", "natslab.commands.common", "natslab.commands.jobs",
     "natslab.course.playground", "natslab.operations", "natslab.playback", "natslab.servers",
     "natslab.sources", "natslab.tape.tape", "natslab.tools.explorer", "natslab.tools.peers.broker",
@@ -147,7 +146,7 @@ def _directive(entry: Entry) -> str:
     if inspect.ismodule(target):
         return f"**Module** ``{name}``\n\n.. automodule:: {target.__name__}{options}"
     if not inspect.isclass(target):
-        is_fixture = name.startswith("natslab.testing.plugin.")  # pytest passes its arguments
+        is_fixture = name.startswith("_natslab_pytest.")  # pytest passes its arguments
         return f".. autofunction:: {name}{'()' if is_fixture else ''}"
     if issubclass(target, BaseException):
         return f".. autoexception:: {name}{options}\n   :show-inheritance:"
@@ -156,12 +155,12 @@ def _directive(entry: Entry) -> str:
 
 def public_prefix(module: str) -> str:
     """Return the text to show before the name of a class or function that is documented under `module`."""
-    return "" if module.startswith(_RECEIVED_FROM) else _PREFIXES.get(module, f"{module}.")
+    return "" if module.startswith(_RECEIVED_FROM) else f"{module}."
 
 
 def shorten_signature(name: str, signature: str) -> str:
     """Return the signature to show for a class: an event's own fields, or else "" unless users call it."""
-    if name.startswith("natslab.tape.event."):
+    if name.startswith("natslab.events."):
         return _COMMON_EVENT_FIELDS.sub("", signature).replace("<factory>", "...")
     return signature if name in _CONSTRUCTED else ""
 

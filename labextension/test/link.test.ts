@@ -16,7 +16,7 @@ test('a link is absent when the kernel closes the comm, and live after the first
   const kernel = new FakeKernel();
   const link = await createLink(kernel);
   assert.equal(link.phase, 'connecting');
-  assert.deepEqual(kernel.comm.opened, { version: 1, client: 'page', probes: true });
+  assert.deepEqual(kernel.comm.opened, { version: 1, client: 'page' });
   kernel.comm.closeFromKernel();
   assert.equal(link.phase, 'absent');
   kernel.emitHello();

@@ -172,7 +172,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         defaults = Path(config) / "labconfig" / "default_setting_overrides.json"
         defaults.parent.mkdir()
         write_atomic(defaults, json.dumps(_SETTINGS))
-        extensions = {"jpserver_extensions": {"natslab.server_extension": True}}  # it serves the first page
+        # It serves the first page.
+        extensions = {"jpserver_extensions": {"natslab.course.server_extension": True}}
         server_config = {**jupyter_server_config(Path(jupyter_runtime_dir())), "ServerApp": extensions}
         write_atomic(Path(config) / "jupyter_server_config.json", json.dumps(server_config))
         path = os.pathsep.join(p for p in (config, os.environ.get("JUPYTER_CONFIG_PATH", "")) if p)

@@ -18,7 +18,6 @@ import msgspec
 
 from natslab._util import plugins
 from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
-from natslab.playback.alias_keys import add_alias_keys
 from natslab.playback.narration import Captioned, lay_out, to_sentences
 from natslab.playback.spill import Spill, Spilled
 from natslab.tape.cursor import BURST_GAP
@@ -143,10 +142,7 @@ class Player(Reader):
         with self._lock:
             position = None if n is None else self.tape.order.locate(n)
             state = self._decode(self._encode(self._seek(position)))
-            if self._is_added:
-                return self.view.unwrap(state)
-            add_alias_keys(state)
-            return state
+            return self.view.unwrap(state) if self._is_added else state
 
     def scene(
         self,

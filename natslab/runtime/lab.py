@@ -12,7 +12,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack
 
 import natslab
 from natslab import frontend
@@ -27,7 +27,6 @@ from natslab.playback.recording import Block, Recording
 from natslab.runtime.program import READY_TIMEOUT, Program, add_program
 from natslab.runtime.server import LabServer as LabServer
 from natslab.runtime.session import Session, current_session
-from natslab.runtime.session import current_lab as current  # noqa: F401  a released import path
 from natslab.servers.cluster import configuring, leaders, readiness
 from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
@@ -118,7 +117,7 @@ class Lab(metaclass=_LabType):
     ...     lab.server(lab.leader("ORDERS")).kill()
     """
 
-    #: For natslab's own commands. Older programs may use them, but completion and the reference omit them.
+    #: For natslab's own commands. Completion and the reference omit them.
     _INTERNAL = frozenset({
         "catch_up", "change", "client", "fleet", "held", "hub", "measured", "monitor", "program_manager",
         "reconnected", "recording", "served", "survey", "temporary",
@@ -195,7 +194,6 @@ class Lab(metaclass=_LabType):
         version: str | None = None,
         files: Files | None = None,
         ignore_external: bool = False,
-        **topology: Never,
     ) -> Lab:
         """Start the lab of this kernel or program, make it the target of commands, and return it.
 
@@ -226,7 +224,6 @@ class Lab(metaclass=_LabType):
             default servers. They decide all options except name, store, port, watch, wires, http and version.
             `lab.changes` lists what the lab changed about them.
         ignore_external: drop the routes, gateways and remotes in `files` that lead to other servers.
-        topology: further options of release 0.1, which are accepted only so that its programs keep working.
 
         Raises LabError if a different lab is running or the options conflict, and ServerError if a server
         does not start.
@@ -242,10 +239,7 @@ class Lab(metaclass=_LabType):
             version=version,
         )  # fmt: skip
         count = 1 if servers is None else servers
-        if count == 1 and not clustered:
-            layout = single(**options, **topology)
-        else:
-            layout = cluster(count, wires=wires, **options, **topology)
+        layout = single(**options) if count == 1 and not clustered else cluster(count, wires=wires, **options)
         if files is not None:
             from natslab.operations.deployment.importing.importer import (
                 import_files,  # other labs do not need it
@@ -969,7 +963,7 @@ class Lab(metaclass=_LabType):
         self.hub.activity.record()  # it may change the servers, for example by a reload
         return run(coro)
 
-    do = run_coroutine  # the released name
+    do = run_coroutine  # the short name, which lessons use
 
     # --- tape and views -------------------------------------------------------------------------
 
@@ -1073,7 +1067,7 @@ class Lab(metaclass=_LabType):
         if self._watch and self.running:
             run(self._poll())
 
-    look = refresh  # the released name
+    look = refresh  # the short name, which lessons use
 
     async def _poll(self) -> None:
         """Poll the link, monitoring, login and (if started) RAFT sources once; they append to the tape."""

@@ -1,15 +1,4 @@
-"""The events on a tape, available as `natslab.events`. `Base` describes the fields that all of them have.
-
-A client is identified by its label: its connection name, with `#2`, `#3`, ... appended if several connections
-of one lab use that name at once. A message that one of the lab's clients published has the id
-`c/<client number>/<n>`. Payloads, subjects and headers are untrusted input.
-
->>> lab.run("pub orders.new hello")
->>> lab.settle()
->>> events = lab.tape.between(0, lab.tape.head)
->>> [event.subject for event in events if isinstance(event, natslab.events.Pub)]
-['orders.new']
-"""
+"""The classes of the events on a tape. `natslab.events` exports them, and describes their conventions."""
 
 from __future__ import annotations
 

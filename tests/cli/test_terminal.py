@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 
+from natslab import Lab, current
 from natslab.commands import parse
-from natslab.runtime.lab import Lab, current
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from natslab import Lab, current
 from natslab.commands import parse
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError
-from natslab.runtime.lab import Lab, current
 from natslab.runtime.session import current_session
 from tests.kit.foreign import until
 from tests.kit.refusals import all_refused, refused

@@ -17,7 +17,7 @@ from IPython.utils.capture import capture_output
 import natslab
 from natslab.errors import CommandError, NoResponders
 from natslab.magics import register
-from natslab.runtime.lab import current
+from natslab.runtime.session import current_lab as current
 from natslab.runtime.session import current_session
 from tests.kit.shell import WITHOUT_HISTORY, ipython
 

@@ -1,4 +1,4 @@
-"""Lesson copies, snippets, answers, exit statuses and Python names of commit c03f565 keep working."""
+"""Lesson copies, snippets, answers and exit statuses of commit c03f565 keep working."""
 
 import json
 import shutil
@@ -14,7 +14,7 @@ from natslab.servers.process.ports import free_port
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go
 from tests.kit.waiting import TIMEOUT
-from tests.released.checks import RELEASED, incompatible_names, key_paths, read_json, restricted_to, terminal
+from tests.released.checks import RELEASED, key_paths, read_json, restricted_to, terminal
 
 SAMPLES = RELEASED / "c03f565"
 FACTS = read_json(SAMPLES / "facts.json")
@@ -133,8 +133,3 @@ def test_doctor_keeps_its_exit_statuses_for_a_monitoring_port(tmp_path):
     with Standalone(tmp_path, f'http: "{address}"'):
         terminal("doctor", f"http://{address}", "--wait", "1s")
     terminal("doctor", f"http://{address}", "--wait", "1s", status=1)
-
-
-def test_released_names_keep_their_arguments():
-    names = read_json("surface-python.json")["names"]
-    assert incompatible_names({path: text and text.split() for path, text in names.items()}, {}) == {}

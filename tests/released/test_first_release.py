@@ -1,86 +1,29 @@
-"""Names, import paths, lessons and stored files of commit 1886c28 keep working."""
+"""The files that commit 1886c28 stored still open."""
 
 from __future__ import annotations
 
-import importlib
 import json
 import re
 import shutil
 from collections import Counter
 from pathlib import Path
 
-import nbformat
 import pytest
-from nbclient import NotebookClient
 
 import natslab
-from natslab._compat import moved_modules
 from natslab.commands import parse
 from natslab.runtime.lab import Lab
 from natslab.views._contract import list_views
-from tests.released.surface import rows
-
-RELEASED = Path(__file__).parents[1] / "data" / "released"
-LESSONS = Path(__file__).parents[2] / "natslab/notebooks"
-
-
-def test_released_api_is_still_present() -> None:
-    today = rows()
-    # `**options` are named parameters now: see tests/runtime/test_sessions.py
-    today["class Lab"].add("up(options@8)")
-    lines = (RELEASED / "surface.tsv").read_text(encoding="utf-8").splitlines()
-    gone = {
-        name: missing
-        for name, *has in (line.split("\t") for line in lines)
-        if name not in today or (missing := sorted({one for one in has if one} - today[name]))
-    }
-    assert not gone
+from tests.released.checks import RELEASED, read_json, terminal
 
 
 @pytest.mark.slow
-def test_package_exports_exactly_the_public_names() -> None:
-    assert set(natslab.__all__) == {
-        "Attached", "AuthRequest", "Grant", "LabServer", "Program", "Recording", "View",
-        "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
-        "NatslabError", "NoResponders", "ServerError", "Session", "Timeout", "__version__", "attach",
-        "current", "explore", "Exploration", "report_ready", "sending", "working",
-        "events", "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
-    }  # fmt: skip
-    assert all(getattr(natslab, name) for name in natslab.__all__)
-    assert set(natslab.__all__) <= set(dir(natslab))
-    assert natslab.matches("orders.*", "orders.new")
-    assert natslab.events.Snap(what="x").what == "x"
-    assert re.fullmatch(r"\d+\.\d+\.\d+.*", natslab.server_version())
-
-
-@pytest.mark.parametrize(("former", "now"), moved_modules.MOVED.items())
-def test_former_import_path_gives_the_current_module(former: str, now: str) -> None:
-    module = importlib.import_module(now)
-    assert importlib.import_module(former) is module
-    package, _, name = former.rpartition(".")
-    assert getattr(importlib.import_module(package), name) is module
-    assert module.__spec__ is not None
-    assert module.__spec__.name == module.__name__ == now
-
-
-def cells(path: Path) -> list[str]:
-    book = json.loads(path.read_text(encoding="utf-8"))
-    return ["".join(cell["source"]) for cell in book["cells"] if cell["cell_type"] == "code"]
-
-
-#: Unchanged lessons are already tested as current lessons.
-CHANGED = [
-    path
-    for path in sorted((RELEASED / "lessons").glob("*.ipynb"))
-    if not (LESSONS / path.name).exists() or cells(LESSONS / path.name) != cells(path)
-]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("path", CHANGED, ids=lambda p: p.stem)
-def test_a_lesson_of_the_first_release_runs_unchanged(path: Path, tmp_path: Path) -> None:
-    options = {"timeout": 60, "kernel_name": "python3", "resources": {"metadata": {"path": str(tmp_path)}}}
-    NotebookClient(nbformat.read(path, as_version=4), **options).execute()
+def test_released_lesson_is_listed_and_kept(tmp_path: Path) -> None:
+    sample = RELEASED / "lessons" / "01-publish-subscribe.ipynb"
+    shutil.copy(sample, tmp_path)
+    terminal("lessons", tmp_path)
+    assert (tmp_path / sample.name).read_bytes() == sample.read_bytes()
+    assert sample.name in [lesson["file"] for lesson in read_json(tmp_path / "course.natslab")["lessons"]]
 
 
 @pytest.mark.parametrize(("name", "events"), [("tape-0.1.0", 528), ("block-0.1.0", 20)])

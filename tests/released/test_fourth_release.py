@@ -1,9 +1,8 @@
-"""Plugins, files, exit statuses and Python names of commit 0a38ab6 keep working."""
+"""Plugins, files and exit statuses of commit 0a38ab6 keep working."""
 
 import asyncio
 import json
 import os
-import pkgutil
 import shlex
 import shutil
 import subprocess
@@ -17,20 +16,10 @@ import natslab
 from natslab.servers.process.ports import free_port
 from tests.kit.streams import go
 from tests.kit.waiting import TIMEOUT
-from tests.released.checks import RELEASED, incompatible_names, key_paths, read_json, terminal
+from tests.released.checks import RELEASED, key_paths, read_json, terminal
 
 SAMPLES = RELEASED / "0a38ab6"
 FACTS = read_json(SAMPLES / "facts.json")
-#: Where the classes are now that users receive but do not import.
-RECEIVED = """
-natslab.auth.store:Account natslab.clients.client:Client natslab.commands.common.results:Result
-natslab.commands.jobs.job:Handle natslab.faults.result:Finding natslab.metrics:Metrics
-natslab.peers.broker:Broker natslab.playback.recording:Block natslab.servers.cluster.callout:Callout
-natslab.servers.cluster.endpoints:Mqtt natslab.servers.cluster.endpoints:WebSocket
-natslab.servers.cluster.operator:LabOperator natslab.servers.cluster.token_server:TokenServer
-natslab.servers.tls.certificates:Certificates natslab.sources.permissions.source:Authorization
-natslab.tape.tape:Tape
-""".split()
 
 
 @pytest.fixture(autouse=True)
@@ -170,12 +159,3 @@ def test_instrumented_client_is_drawn(lab):
     finally:
         go("natslab instrument --off")
     assert len(lab.view("routing").state.last.receivers) == 1
-
-
-def test_released_names_keep_their_arguments():
-    names = {
-        path: None if parameters is None else parameters.split()
-        for path, parameters in read_json("surface-python.json")["names"].items()
-    }
-    classes = {path.partition(":")[2]: pkgutil.resolve_name(path) for path in RECEIVED}
-    assert incompatible_names(names, classes) == {}

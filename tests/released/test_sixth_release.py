@@ -14,7 +14,7 @@ from natslab.course.lessons.sections import cut_sections, read_cuts
 from tests.kit.streams import go
 from tests.kit.waiting import TIMEOUT
 from tests.plugins.missing_programs import require
-from tests.released.checks import RELEASED, incompatible_names, read_json, restricted_to, terminal
+from tests.released.checks import RELEASED, read_json, restricted_to, terminal
 
 SAMPLES = RELEASED / "062f5b5"
 FACTS = read_json(SAMPLES / "facts.json")
@@ -157,8 +157,3 @@ def test_pasted_chat_runs():
 def test_fragment_gets_the_names_that_the_manual_lists(file, client):
     require(client)
     assert "sent" in terminal("snippet", f"snippets/{file}", "--wait", "5m")
-
-
-def test_released_names_keep_their_arguments():
-    names = read_json("surface-python.json")["names"]
-    assert incompatible_names({path: text and text.split() for path, text in names.items()}, {}) == {}

@@ -1,4 +1,4 @@
-"""Files, exit statuses and Python names of commit 40e101f keep working."""
+"""Files, exit statuses and JSON keys of commit 40e101f keep working."""
 
 import hashlib
 import os
@@ -16,11 +16,9 @@ from natslab.course.lessons.editions import source_of
 from natslab.course.lessons.lessons import shipped
 from natslab.servers.config import syntax
 from natslab.tools.peers import catalogue
-from natslab.tools.peers.broker import Broker
 from tests.kit.streams import go
 from tests.released.checks import (
     RELEASED,
-    incompatible_names,
     read_json,
     restricted_to,
     terminal,
@@ -92,6 +90,19 @@ def test_course_keeps_its_work_and_the_teachers_challenge():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("file", "stage"), [("scenario.py", "triples"), ("judge.py", "greets")])
+def test_challenge_with_a_former_import_path_is_listed_and_names_the_line(file, stage):
+    source = Path("course/challenges/tripler", file)
+    source.write_text(f"\nfrom natslab.challenges.workloads import store\n{source.read_text()}")
+    assert "tripler" in terminal("challenge", "ls", cwd="course")
+    command = [sys.executable, "-m", "natslab", "challenge", "check", "tripler", "--stage", stage]
+    done = subprocess.run([*command, "--", "false"], cwd="course", capture_output=True, text=True)
+    output = done.stdout + done.stderr
+    assert done.returncode == 2 and "Traceback" not in output
+    assert all(part in output for part in ("natslab.challenges", "line 2", file)), output
+
+
+@pytest.mark.slow
 def test_downloaded_work_is_restored_whole():
     terminal("work", "restore", "work.zip", "--folder", "restored")
     for name, digest in FACTS["work"].items():
@@ -145,19 +156,10 @@ def test_exports_are_imported_applied_and_generated_again(monkeypatch):
 
 
 @pytest.mark.slow
-def test_released_names_keep_their_arguments_and_results_their_keys():
-    surface = read_json("surface-python.json")
+def test_results_keep_their_json_keys():
     exploration = natslab.explore(SCENARIO, WORKER, only="kill before ack 1")
     with natslab.Lab.start() as lab:
         program = lab.program("prices", [sys.executable, "application/prices.py"])
-        objects = {
-            "lab": lab, "server": lab.server("n1"), "program": program, "broker": Broker,
-            "exploration": exploration, "finding": exploration.finding, "session": natslab.Session(),
-            "grade": go("natslab challenge check course/challenges/tripler --seed 1 -- false"),
-            "error": natslab.CommandError("what", "hint"),
-            "generated": lab.run("natslab generate conf generated"),
-        }  # fmt: skip
-        assert incompatible_names(surface["names"], objects) == {}
         results = {
             "exploration": exploration.json(),
             "exploration's failure": exploration.json()["failures"][0],
@@ -166,23 +168,6 @@ def test_released_names_keep_their_arguments_and_results_their_keys():
             "apply": lab.run("js apply application/stream.yaml --dry-run").json()[0],
             "program.env": program.env,
         }
-    for name, keys in surface["keys"].items():
+    for name, keys in FACTS["keys"].items():
         assert set(keys) <= set(results[name]), name
-    assert set(surface["peers"]) <= set(catalogue.PEERS)
-
-
-@pytest.mark.slow
-def test_released_lessons_reach_the_lab_through_its_fleet():
-    with natslab.Lab.start(auth="jwt") as lab:
-        lab.run("stream add LEDGER --subjects ledger --defaults")
-        (stream,) = lab.do(lab.fleet.streams("n1", config=True))
-        assert (stream["name"], stream["config"].get("subjects")) == ("LEDGER", ["ledger"])
-        assert stream["state"]["first_ts"]
-        assert (lab.fleet.folder / "n1" / "store" / "jetstream").is_dir()
-        assert lab.fleet.server("n1").settings["server_name"] == "n1"
-        assert "app" in lab.fleet.accounts.users
-        assert lab.fleet.accounts.user("app")[1].publish_allow == ()
-        assert lab.fleet.operator.account("A").user("app").nats["type"] == "user"
-    Path("server.conf").write_text("port: 4222")
-    with natslab.Lab.start(files=["server.conf"]) as lab:
-        assert lab.fleet.topology.changes
+    assert set(FACTS["peers"]) <= set(catalogue.PEERS)

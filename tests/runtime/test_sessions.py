@@ -195,7 +195,7 @@ def test_an_exit_stack_stops_a_lab_that_was_pushed():
 @pytest.mark.slow
 def test_start_passes_every_option_on(tmp_path):
     options = list(inspect.signature(Lab.start).parameters)
-    assert options == list(inspect.signature(Lab.up).parameters)[:-1]
+    assert options == list(inspect.signature(Lab.up).parameters)
     assert all(f"\n{name}: " in inspect.getdoc(Lab.up) for name in options)
     internal = {"names", "clusters", "hubs", "storage"}  # only `Lab.temporary` sets the storage
     fields = {field.name for field in dataclasses.fields(Topology)} - internal
@@ -215,10 +215,10 @@ def test_start_passes_every_option_on(tmp_path):
 
 
 def test_an_unknown_option_starts_nothing():
-    with pytest.raises(TypeError, match=r"'tsl'.* tls"):
-        Lab.up(tsl=True)
-    with pytest.raises(TypeError, match=r"'server'.* servers"):
+    with pytest.raises(TypeError, match="'server'"):
         Lab.up(server=3)
+    with pytest.raises(TypeError, match=r"'tsl'.* tls"):
+        Lab.leafnodes(tsl=True)
     with pytest.raises(TypeError, match=r"'servers'(?!.* servers)"):
         Lab.supercluster({"EAST": 1, "WEST": 1}, servers=3)
     assert DEFAULT_SESSION.lab is None

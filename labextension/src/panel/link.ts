@@ -190,7 +190,7 @@ export class KernelLink {
         }
       }
     };
-    await openComm(comm, kernel, { version: VERSION, client: this.pageId, probes: true });
+    await openComm(comm, kernel, { version: VERSION, client: this.pageId });
     // A kernel without natslab closes the comm; one with natslab answers with a snapshot.
     this.send({ op: 'watch', ...this.subscription, on: true });
     this.startReplyTimeout(comm);

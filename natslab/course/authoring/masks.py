@@ -17,7 +17,6 @@ from itertools import takewhile
 from pathlib import Path
 from typing import IO, Any
 
-from natslab._compat.measured_cells import MEASURED_CELL_IDS
 from natslab._system.paths import to_slashes
 from natslab._util.varying import ASIDE_KEY, FILE_VARIABLE, Kind
 from natslab.course.lessons.notebook_file import source_of, tags_of
@@ -40,8 +39,6 @@ _MARKUP_MASKS: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
     (rf'<svg class="natslab[^"]*" data-view="(\w+)"{_SVG_CONTENT}</svg>\s*', r"VIEW \1"),
     (r'<table class="natslab" data-view="(\w+)".*?</table>', r"VIEW \1"),
     (r'^<div class="natslab-result">(?:<p class="nl-|<details>).*', "CARD"),  # its plain text is compared
-    # Earlier releases stored tables without alignment.
-    (r'<table class="natslab-result">.*?</table>', lambda m: m[0].replace(' style="text-align:left"', "")),
 ]
 
 
@@ -82,7 +79,7 @@ class Masks:
         )
         if _LEAVES_VIEW_TO_PANE.search(source_of(cell)):
             fresh, stored = ([each for each in outputs if not _is_view(each)] for outputs in (fresh, stored))
-        measures = MEASURED in tags_of(cell) or cell.get("id") in MEASURED_CELL_IDS
+        measures = MEASURED in tags_of(cell)
         stored_texts = _find_texts(stored)
         for place, (new, key) in _find_texts(fresh).items():
             if place not in stored_texts:

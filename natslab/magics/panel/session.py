@@ -1,6 +1,6 @@
 """The comm between a kernel and its workbench panels: snapshots out, commands and queries in.
 
-The browser opens the target `natslab` with `{"version", "client", "probes"}`. The messages are:
+The browser opens the target `natslab` with `{"version", "client"}`. The messages are:
 
     panel -> kernel   watch {on, hz}            whether the panel is visible, and its update rate
                       undock {client, view, of} a docked view was closed
@@ -108,8 +108,7 @@ class PanelSession:
         panel = Panel(comm, client, str(message.get("header", {}).get("session", "")))
         comm.on_msg(lambda m: loop().post(self._handle, panel, comm_data(m)))
         comm.on_close(lambda m: loop().post(self._remove_panel, panel))
-        if comm_data(message).get("probes"):  # the workbench of an older natslab does not answer them
-            PRESENCE.workbench = self._broadcast
+        PRESENCE.workbench = self._broadcast
         if not self._catalogue:
             self._catalogue = snapshot.catalogue()  # imports every view
         loop().post(self._add_panel, panel)

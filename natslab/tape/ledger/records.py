@@ -32,11 +32,6 @@ NEW_LIFE = ("created", "recreated", "reset", "rolled back")
 REMOVAL_LAG = 2.0  # seconds within which a late removal event overrides an inferred ack
 
 
-def _alias(field: str) -> Any:
-    """Return a property that reads and writes `field`, for the name under which a release had it."""
-    return property(lambda self: getattr(self, field), lambda self, value: setattr(self, field, value))
-
-
 class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
     """One delivery of one message, and its outcome."""
 
@@ -57,8 +52,6 @@ class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
     wire: str = ""
     reason: str = ""
     _is_overdue: bool = False  # its ack wait is known to have ended, which a redelivery alone does not prove
-
-    silent = _alias("timed_out_at")
 
     @property
     def since(self) -> float:
@@ -148,14 +141,6 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     _has_rolled_back: bool = False
     _is_fast: bool = False  # not every delivery and ack has an event
     _is_covered: bool = True  # by its ledger's `of`
-
-    again = _alias("untracked_redelivered")
-    beyond = _alias("unlisted")
-    doubts = _alias("disputed")
-    left = _alias("undelivered")
-    says = _alias("reported")
-    says_t = _alias("reported_at")
-    told = _alias("accounted")
 
     @property
     def workers(self) -> list[str]:
@@ -255,9 +240,6 @@ class Stream(msgspec.Struct, omit_defaults=True):
     active: float = 0.0  # tape seconds of the newest event
     dropped: float = LONG_AGO  # tape seconds of the newest removal
     _has_new_filter: bool = False  # a consumer's filter has changed
-
-    says = _alias("reported_messages")
-    says_t = _alias("reported_at")
 
     @property
     def messages(self) -> int:

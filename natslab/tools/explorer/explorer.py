@@ -300,7 +300,7 @@ async def load_variables(
         ) from None
     except ScenarioError as e:
         raise CommandError(
-            f"Loading the scenario failed: {scenario.describe_error(e.error, secrets)}.",
+            f"Loading {scenario.name} failed: {scenario.describe_error(e.error, secrets)}.",
             "Fix it and try again.",
         ) from None
     finally:

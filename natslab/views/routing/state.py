@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import Any
 
 import msgspec
 
@@ -176,36 +175,6 @@ class Stream(msgspec.Struct, omit_defaults=True):
     servers: list[str] = []  # servers that host a replica
 
 
-class StreamRanges(dict[str, tuple[int, int]]):
-    """Maps each stream that stored messages of a burst to its last sequence before the burst, and now.
-
-    It also reads like the list of stream names that `Burst.streams` was in the first release.
-    """
-
-    def __getitem__(self, key: str | int | slice) -> Any:
-        return super().__getitem__(key) if isinstance(key, str) else list(self)[key]
-
-    def __eq__(self, other: object) -> bool:
-        return list(self) == other if isinstance(other, list) else super().__eq__(other)
-
-    def __ne__(self, other: object) -> bool:
-        return not self == other
-
-    def __add__(self, other: list[str]) -> list[str]:
-        return [*self, *other]
-
-    def __radd__(self, other: list[str]) -> list[str]:
-        return [*other, *self]
-
-    def index(self, name: str) -> int:
-        """Return the position of a stream, as `list.index` does."""
-        return list(self).index(name)
-
-    def count(self, name: str) -> int:
-        """Return 1 if the stream is present and 0 otherwise, as `list.count` does."""
-        return int(name in self)
-
-
 class Burst(msgspec.Struct, omit_defaults=True):
     """A run of untraced messages without a long pause, counted by subject and publisher."""
 
@@ -215,16 +184,11 @@ class Burst(msgspec.Struct, omit_defaults=True):
     subjects: dict[str, int] = {}
     publishers: dict[str, int] = {}
     bulk: bool = False  # too fast to trace individually
-    streams: dict[str, tuple[int, int]] = {}  # always a StreamRanges, which msgspec cannot decode itself
+    streams: dict[str, tuple[int, int]] = {}  # stream -> its last sequence before the burst, and now
     refused: dict[str, str] = {}  # stream -> why it rejected one of them
     readers: dict[str, int] = {}  # key of a reader -> how many of them a consumer delivered to it
     size: int = 0  # payload bytes of the newest that was reported individually
     mapped: bool = False  # a mapping of its subjects has been reported since, and may be gone again
-
-    def __post_init__(self) -> None:
-        """Convert `streams`, a dict or a list of stream names, to a StreamRanges."""
-        ranges = self.streams if isinstance(self.streams, dict) else dict.fromkeys(self.streams, (0, 0))
-        self.streams = StreamRanges(ranges)
 
     @property
     def subject(self) -> str:

@@ -54,8 +54,8 @@ def test_text_is_masked_only_if_natslab_produced_it(passes, kind, fresh, stored,
     assert not passes(f"0\n{fresh}", f"20\n{stored}", mime)
 
 
-@pytest.mark.parametrize("cell", [{"metadata": {"tags": ["measured"]}}, {"id": "24-10"}])
-def test_tagged_or_released_cell_may_print_measurements(passes, cell):
+def test_tagged_cell_may_print_measurements(passes):
+    cell = {"metadata": {"tags": ["measured"]}}
     assert passes("measured: 3\nok", "measured: 4\nok", **cell)
     assert not passes("measured: 3\nok", "measured: 4\nlost", **cell)
 

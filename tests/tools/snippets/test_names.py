@@ -93,7 +93,7 @@ def test_commands_and_python_accept_both_names(own, paste):
     assert list(own.programs) == ["snippet"] and list_labels(own) == {"kitchen", "bar"}
 
 
-def test_filters_state_keys_and_why_accept_the_numbered_name(own, paste, tmp_path):
+def test_filters_and_why_accept_the_numbered_name(own, paste, tmp_path):
     early = own.view("sequence", "snippet2")
     paste(LISTEN, "name='kitchen'")
     paste("await nc.publish('lost', b'')\n" + PUBLISH, "name='waiter'")
@@ -102,10 +102,8 @@ def test_filters_state_keys_and_why_accept_the_numbered_name(own, paste, tmp_pat
     for source in (own, natslab.open(tmp_path / "tape")):
         captures = source.view("wire", "snippet").state.captures
         assert [each.client for each in captures.values()] == ["kitchen"]
-        state = source.view("routing").state
-        assert state.publishers["snippet2"] is state.publishers["waiter"] and "snippet2" in state.publishers
-        assert list(state.publishers) == ["waiter"] and state.publishers.get("snippet") is None
-        assert source.view("sequence").state.programs["snippet2"] == "exited"
+        assert list(source.view("routing").state.publishers) == ["waiter"]
+        assert source.view("sequence").state.programs["waiter"] == "exited"
     assert own.run("natslab why snippet2").text() == own.run("natslab why waiter").text()
     assert "from waiter on lost" in own.run("natslab why snippet2").text()
 

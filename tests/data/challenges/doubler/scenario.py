@@ -1,6 +1,6 @@
 from random import Random
 
-from natslab.challenges.workloads import read_stream, store
+from natslab.course.challenges.workloads import read_stream, store
 
 STAGE, SEED, SERVERS = "doubles", 0, 1  # the grader replaces these
 

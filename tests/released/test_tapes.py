@@ -1,4 +1,4 @@
-"""The commands, flags, tapes and view states of the releases since 5f1054a keep working."""
+"""The tapes of the releases since 5f1054a open without loss, and every view draws them."""
 
 import json
 
@@ -8,8 +8,6 @@ import pytest
 import natslab
 from tests.released.checks import (
     RELEASED,
-    accepts,
-    attribute_paths,
     read_json,
     restricted_to,
 )
@@ -24,33 +22,6 @@ TAPES = {
         for name, facts in read_json(RELEASED / commit / "facts.json")["tapes"].items()
     },
 }
-#: "TAPE VIEW" -> the fields of view.state.
-STATES = {
-    f"{commit}/{key}": fields.split()
-    for commit in COMMITS
-    for key, fields in read_json(RELEASED / commit / "surface-python.json")["states"].items()
-}
-
-
-@pytest.mark.slow
-def test_unknown_commands_and_flags_are_noticed():
-    assert not accepts("%nats pub", "--never-was")
-    assert not accepts("natslab run", "--never-was")
-    assert not accepts("%nats stream never-was")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("commit", COMMITS)
-def test_released_commands_and_flags_are_accepted(commit):
-    """In the list, X stands for a value, and the global flags are under `%nats rtt`."""
-    refused = [
-        f"{command} {flag}"
-        for command, flags in read_json(RELEASED / commit / "surface-commands.json").items()
-        if not accepts(command, *flags)  # then each alone, because some flags exclude each other
-        for flag in ["", *flags]
-        if not accepts(command, flag)
-    ]
-    assert refused == []
 
 
 @pytest.mark.parametrize("name", TAPES)
@@ -74,10 +45,3 @@ def test_every_view_draws_the_tape(name):
     if "sequence" in TAPES[name]:
         state = recording.view("sequence").state
         assert [state.programs, len(state.faults)] == TAPES[name]["sequence"]
-
-
-@pytest.mark.parametrize("tape_and_view", STATES)
-def test_view_state_keeps_its_fields(tape_and_view):
-    tape, view = tape_and_view.split()
-    state = natslab.open(RELEASED / tape).view(view).state
-    assert set(STATES[tape_and_view]) - set(attribute_paths(type(state))) == set()
