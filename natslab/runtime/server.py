@@ -73,11 +73,11 @@ class LabServer:
 
     def kill(self) -> None:
         """Kill the server with SIGKILL, as in a crash. Raises ServerError if it is down."""
-        self._lab.do(self._server.kill())
+        self._lab.run_coroutine(self._server.kill())
 
     def stop(self) -> None:
         """Stop the server with SIGTERM, or kill it after two seconds. Raises ServerError if it is down."""
-        self._lab.do(self._server.stop())
+        self._lab.run_coroutine(self._server.stop())
 
     def start(self) -> None:
         """Start the stopped server on the same port and store, and wait for the lab's clients to reconnect.
@@ -85,16 +85,16 @@ class LabServer:
         Raises ServerError if it is running already or does not start.
         """
         self._lab._require_running()
-        self._lab.do(self._server.start())
-        self._lab.do(self._lab.reconnected())
+        self._lab.run_coroutine(self._server.start())
+        self._lab.run_coroutine(self._lab.reconnected())
 
     def restart(self) -> None:
         """Stop the server if it is running, start it on the same port and store, and wait for clients to
         reconnect.
         """
         self._lab._require_running()
-        self._lab.do(self._server.restart())
-        self._lab.do(self._lab.reconnected())
+        self._lab.run_coroutine(self._server.restart())
+        self._lab.run_coroutine(self._lab.reconnected())
 
     def upgrade(self, to: str | None = None, *, force: bool = False) -> upgrading.Upgraded:
         """Restart the server through lame duck mode as the version `to`, and return a report of the change.
@@ -110,23 +110,23 @@ class LabServer:
         result = progress.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, progress.update))
         if was_up and result.before != result.version:
             self._report_missing_lame_duck()
-        self._lab.do(self._lab.reconnected())
+        self._lab.run_coroutine(self._lab.reconnected())
         return result
 
     def freeze(self) -> None:
         """Suspend the server with SIGSTOP: its connections stay open, but it is silent until `thaw`."""
-        self._lab.do(self._server.freeze())
+        self._lab.run_coroutine(self._server.freeze())
 
     def thaw(self) -> None:
         """Resume the server with SIGCONT. Raises ServerError if it is not frozen."""
-        self._lab.do(self._server.thaw())
+        self._lab.run_coroutine(self._server.thaw())
 
     def lame_duck(self) -> None:
         """Start lame duck mode (SIGUSR2) and return; the server closes its clients one by one, then exits.
 
         On Windows, where that mode is not available, it stops the server and says so.
         """
-        self._lab.do(self._server.lame_duck())
+        self._lab.run_coroutine(self._server.lame_duck())
         self._report_missing_lame_duck()
 
     def _report_missing_lame_duck(self) -> None:
@@ -139,7 +139,7 @@ class LabServer:
         Raises ServerError with the server's reason if it refuses; the old configuration then stays in effect.
         After a successful reload the lab polls its servers, so that the tape shows the change.
         """
-        self._lab.do(self._server.reload(text))
+        self._lab.run_coroutine(self._server.reload(text))
         for warning in self._lab._fit_tracing():
             warn(warning)
         self._lab.look()  # a new mapping must be on the tape before the next message
@@ -150,7 +150,7 @@ class LabServer:
         `key` names another certificate whose private key is installed instead. Raises ServerError if the
         server refuses, and LabError if the lab has no TLS.
         """
-        self._lab.do(self._lab.certificates.rotate(self._server, certificate, key))
+        self._lab.run_coroutine(self._lab.certificates.rotate(self._server, certificate, key))
 
     def report(self, what: str, **body: Any) -> dict[str, Any]:
         """Request a monitoring report (varz, connz, subsz, jsz, accountz, ...) and return its JSON data.
@@ -162,14 +162,14 @@ class LabServer:
         'n1'
         >>> report = lab.server("n1").report("subsz", subscriptions=True)
         """
-        return self._lab.do(self._lab.fleet.query(self.name, what, **body))
+        return self._lab.run_coroutine(self._lab.fleet.query(self.name, what, **body))
 
     def streams(self) -> list[dict[str, Any]]:
         """Return the server's own JSON report of each stream replica that it holds, in all accounts.
 
         A report has the keys "name", "config", "state" and "cluster". Raises ServerError like `report`.
         """
-        return self._lab.do(self._lab.fleet.streams(self.name, config=True))
+        return self._lab.run_coroutine(self._lab.fleet.streams(self.name, config=True))
 
     def log(
         self, since: float | None = None, level: str | None = None, grep: str | None = None

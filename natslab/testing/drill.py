@@ -88,7 +88,7 @@ class Drill:
         with self._connect(on or self._server) as js:
             for _ in range(count):
                 id, started = uuid.uuid4().hex, time.monotonic()
-                self._lab.do(self._retry(functools.partial(self._publish, js, id)))
+                self._lab.run_coroutine(self._retry(functools.partial(self._publish, js, id)))
                 self._latencies[id] = time.monotonic() - started
 
     @contextlib.contextmanager
@@ -102,7 +102,7 @@ class Drill:
         with self._connect(self._server) as js:
             acked, started = set(self._latencies), time.monotonic()
             yield
-            ended, surviving = self._lab.do(self._await_recovery(js))
+            ended, surviving = self._lab.run_coroutine(self._await_recovery(js))
         # Compare ids, because a recovered stream reuses the sequence numbers of lost messages.
         self.acked, self.lost, self.downtime = len(acked), len(acked - surviving), ended - started
 
@@ -122,11 +122,11 @@ class Drill:
         """Yield a JetStream context on a new connection to `server`, and close the connection afterwards."""
         lab = self._lab
         lab.server(server).report("varz")  # raises a clear error if it is down
-        client = lab.do(lab.hub.connect("drill", lab.fleet.login("app", server)))
+        client = lab.run_coroutine(lab.hub.connect("drill", lab.fleet.login("app", server)))
         try:
             yield client.jetstream(timeout=_REQUEST_TIMEOUT)
         finally:
-            lab.do(client.close())
+            lab.run_coroutine(client.close())
 
     async def _publish(self, js: JetStreamContext, id: str) -> PubAck:
         return await js.publish(self.subject, b"drill", headers={"Nats-Msg-Id": id})
@@ -194,7 +194,9 @@ def stored(stream: str, on: str) -> int:
     """
     lab = current_lab()
     fleet = lab.fleet
-    copies = [c for name in fleet.topology.clusters.get(on, (on,)) for c in lab.do(fleet.streams(name))]
+    copies = [
+        c for name in fleet.topology.clusters.get(on, (on,)) for c in lab.run_coroutine(fleet.streams(name))
+    ]
     return max((int(c["state"]["messages"]) for c in copies if c["name"] == stream), default=0)
 
 

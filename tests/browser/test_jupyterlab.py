@@ -32,8 +32,8 @@ async def publish(subject, *payloads, pause=0.0, headers=None):
         await asyncio.sleep(pause)
     await client.sync()
 
-lab.do(listen("billing", "orders.>"))
-lab.do(listen("audit", "orders.*"))
+lab.run_coroutine(listen("billing", "orders.>"))
+lab.run_coroutine(listen("audit", "orders.*"))
 """
 VIEW = "lab.view('routing')"
 STAGE = ".natslab.nl"
@@ -47,9 +47,9 @@ def routing(notebook: Callable[..., Any]) -> Any:
         [
             SETUP,
             VIEW,
-            "lab.do(publish('orders.new', b'one'))",
-            "lab.do(publish('orders.new', *[b'x'] * 20, pause=0.05))",
-            "lab.do(publish('nobody.here', b'gone'))",
+            "lab.run_coroutine(publish('orders.new', b'one'))",
+            "lab.run_coroutine(publish('orders.new', *[b'x'] * 20, pause=0.05))",
+            "lab.run_coroutine(publish('nobody.here', b'gone'))",
             "lab.tape.head",
             "lab.down()",
         ],
@@ -113,7 +113,7 @@ def test_timeline_rewinds_and_returns_to_live(routing: Any) -> None:
 def test_all_views_of_a_lab_rewind_together(notebook: Callable[..., Any]) -> None:
     nb = notebook(
         "two.ipynb",
-        [SETUP, "lab.view('routing')", "lab.view('queue')", "lab.do(publish('orders.new', b'x'))"],
+        [SETUP, "lab.view('routing')", "lab.view('queue')", "lab.run_coroutine(publish('orders.new', b'x'))"],
     )
     for i in range(4):
         nb.run(i)
@@ -205,11 +205,11 @@ def test_views_escape_untrusted_text(notebook: Callable[..., Any]) -> None:
         [
             SETUP,
             f"nasty, subject = {NASTY!r}, {subject!r}",
-            "lab.do(listen(nasty, subject))\nlab.do(listen('a', '>'))",
+            "lab.run_coroutine(listen(nasty, subject))\nlab.run_coroutine(listen('a', '>'))",
             "lab.view('routing')",
             "lab.view('queue')",
             "lab.view('requests')",
-            "lab.do(publish(subject, nasty.encode(), headers={'X': nasty}))",
+            "lab.run_coroutine(publish(subject, nasty.encode(), headers={'X': nasty}))",
             "lab.view('routing').picture()",
             "lab.view('routing').table()",
             "from IPython.display import HTML, SVG\nHTML(lab.view('routing').table().html('routing'))",

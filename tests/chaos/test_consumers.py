@@ -35,7 +35,7 @@ class Replicated(Consumers):
 
     def _calm(self, consumer: bool = True) -> None:
         """Wait until the stream and the consumer have leaders and the lab's clients have reconnected."""
-        self.lab.do(self.lab.reconnected())
+        self.lab.run_coroutine(self.lab.reconnected())
         led(self.lab, self.stream)
         if consumer:
             led(self.lab, self.stream, self.consumer)

@@ -23,7 +23,7 @@ def call(lab: Lab) -> Any:
         async def go() -> Any:
             return await Api(await lab.client("you"), **more).call(subject, body)
 
-        return lab.do(go())
+        return lab.run_coroutine(go())
 
     return ask
 
@@ -46,7 +46,7 @@ def orders(shared: Lab) -> None:
                 },
             )
 
-    shared.do(make())
+    shared.run_coroutine(make())
 
 
 @pytest.mark.usefixtures("orders")
@@ -134,7 +134,7 @@ class TestApiErrors:
             with pytest.raises(JetStreamError):
                 await api.call("STREAM.INFO.ORDRS")
 
-        lab.do(go())
+        lab.run_coroutine(go())
         assert heard == ["$JS.API.STREAM.INFO.ORDRS"]
 
 
@@ -153,7 +153,7 @@ def test_pages_returns_the_items_of_every_page(lab: Lab, call: Any) -> None:
             await api.call(f"STREAM.DELETE.P{n}")
         return found
 
-    assert sorted(lab.do(go())) == sorted(f"P{n}" for n in range(300))
+    assert sorted(lab.run_coroutine(go())) == sorted(f"P{n}" for n in range(300))
 
 
 def test_unknown_api_prefix_raises_no_responders(call: Any, snapshot) -> None:
@@ -177,12 +177,12 @@ def test_non_jetstream_reply_raises_client_error(lab: Lab, call: Any, snapshot) 
     async def done(sub: Any) -> None:
         await sub.unsubscribe()
 
-    sub = lab.do(answer())
+    sub = lab.run_coroutine(answer())
     with raises(ClientError, snapshot):
         call("INFO", prefix="not.js")
     with pytest.raises(ClientError):
         call("INFO", prefix="not.js")
-    lab.do(done(sub))
+    lab.run_coroutine(done(sub))
 
 
 @pytest.mark.slow

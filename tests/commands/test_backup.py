@@ -34,7 +34,7 @@ def orders(go: Bench, lab: Lab, wait_for) -> None:
                 await message.ack_sync(timeout=TIMEOUT)
 
     wait_for(lambda: go("js stream state ORDERS").messages == 1000)
-    lab.do(consume())
+    lab.run_coroutine(consume())
     for seq in (5, 6, 500):
         go(f"js stream rmm ORDERS {seq} -f")
 
@@ -43,7 +43,7 @@ def consumer_state(lab: Lab) -> dict[str, Any]:
     async def ask() -> dict[str, Any]:
         return await Api(await lab.client("you")).call("CONSUMER.INFO.ORDERS.W")
 
-    said = lab.do(ask())
+    said = lab.run_coroutine(ask())
     fields = ("delivered", "ack_floor", "num_ack_pending", "num_pending")
     out = {k: said[k] for k in fields}
     for k in ("delivered", "ack_floor"):

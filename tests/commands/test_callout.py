@@ -28,7 +28,7 @@ def test_issued_tokens_survive_failover_and_restart(snapshot) -> None:
     lab = Lab.up(2, auth="callout")
     token = lab.callout.issue("ann")
     lab.server("n1").kill()
-    lab.do(lab.connect("phone", token=token))
+    lab.run_coroutine(lab.connect("phone", token=token))
     connections = lab.server("n2").report("connz", auth=True, acc="A")["connections"]
     assert [(one["name"], one["authorized_user"]) for one in connections] == [("phone", "ann")]
     lab.server("n2").restart()
@@ -40,11 +40,11 @@ def test_issued_tokens_survive_failover_and_restart(snapshot) -> None:
 def test_login_does_not_depend_on_another_server() -> None:
     lab = Lab.up(2, auth="callout")
     token = lab.callout.issue("ann")
-    lab.do(lab.connect("first", token=token))
+    lab.run_coroutine(lab.connect("first", token=token))
     assert len(lab.callout.decisions) == 1
     lab.server("n1").freeze()  # n2 still has its route, as it does for a moment after a crash
     for number in range(8):
-        lab.do(lab.connect(f"phone{number}", token=token, servers=[lab.server("n2").url]))
+        lab.run_coroutine(lab.connect(f"phone{number}", token=token, servers=[lab.server("n2").url]))
     assert [decision.outcome for decision in lab.callout.decisions] == ["granted"] * 9
 
 
@@ -69,8 +69,8 @@ def test_grant_sets_account_and_permissions(snapshot) -> None:
 def test_token_client_appears_in_the_routing_view() -> None:
     lab = Lab.up(auth="callout")
     go("sub news --as reader")
-    ann = lab.do(lab.connect("ann", token=lab.callout.issue("ann")))
-    lab.do(ann.publish("news", b"hi"))
+    ann = lab.run_coroutine(lab.connect("ann", token=lab.callout.issue("ann")))
+    lab.run_coroutine(ann.publish("news", b"hi"))
     lab.settle()
     assert lab.view("routing").state.last.receivers == ["reader"]
 
@@ -93,12 +93,12 @@ def test_callout_failures_deny_login_with_a_reason() -> None:
     late.set()
     assert not lab.server("n1").log(grep="sesame")
     with pytest.raises(ClientError, match="None"):
-        lab.do(lab.websocket.connect("page", token="sesame"))
+        lab.run_coroutine(lab.websocket.connect("page", token="sesame"))
     with pytest.raises(ClientError, match="None"):
-        lab.do(lab.mqtt.connect("kettle", token="sesame"))
+        lab.run_coroutine(lab.mqtt.connect("kettle", token="sesame"))
     assert not go("%natslab callout stop").facts["running"]
     with pytest.raises(LoginRefused) as caught:
-        lab.do(lab.connect("ann", token="sesame"))
+        lab.run_coroutine(lab.connect("ann", token="sesame"))
     assert caught.value.reason == "callout down"
     go("js stream add ORDERS --subjects orders --defaults")
 

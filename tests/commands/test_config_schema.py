@@ -181,7 +181,7 @@ def assert_fields_known(lab: Lab, work: Coroutine[Any, Any, None]) -> None:
     """Run the request and assert that it does not fail with 10025 (unknown field). Other errors pass."""
     code = 0
     try:
-        lab.do(work)
+        lab.run_coroutine(work)
     except JetStreamError as e:
         code = e.code
     assert code != 10025
@@ -224,5 +224,5 @@ def test_config_returned_by_the_server_is_parsed(lab: Lab) -> None:
         }
         return await api.call("STREAM.CREATE.J", body)
 
-    config = lab.do(ask())["config"]
+    config = lab.run_coroutine(ask())["config"]
     assert parse_config(json.dumps(config), STREAM, "stream") == config

@@ -32,7 +32,9 @@ from tests.kit.wording import mentions
 def connect_externally(lab, **options):
     login = lab.login
     credentials = external.Credentials(login["user"], login["password"])
-    return lab.do(external.connect(parse_addresses(login["servers"][0]), credentials, timeout=5, **options))
+    return lab.run_coroutine(
+        external.connect(parse_addresses(login["servers"][0]), credentials, timeout=5, **options)
+    )
 
 
 class TestFrozenServer:
@@ -49,19 +51,19 @@ class TestFrozenServer:
             await lab.fleet.servers["n1"].freeze()
             return False
 
-        api = Api(lab.do(lab.client("you")))
-        ending = lab.do(Pull(2, 0.5, config).run(api, go.stream, "c", freeze_after))
+        api = Api(lab.run_coroutine(lab.client("you")))
+        ending = lab.run_coroutine(Pull(2, 0.5, config).run(api, go.stream, "c", freeze_after))
         assert (received, ending.status) == ([1], 0)
 
     @pytest.mark.slow
     def test_direct_read_times_out(self, go, lab, snapshot):
         go.make(allow_direct=True)
         reader = StreamReader(
-            Api(lab.do(lab.client("you")), timeout=0.1), {"name": go.stream, "allow_direct": True}
+            Api(lab.run_coroutine(lab.client("you")), timeout=0.1), {"name": go.stream, "allow_direct": True}
         )
         lab.server("n1").freeze()
         with raises(Timeout, snapshot, go.stream):
-            lab.do(reader.list_messages(">"))
+            lab.run_coroutine(reader.list_messages(">"))
 
     @pytest.mark.slow
     def test_connecting_can_be_cancelled(self, lab):
@@ -74,7 +76,7 @@ class TestFrozenServer:
             return task.cancelled()
 
         lab.server("n1").freeze()
-        assert lab.do(cancel_connect())
+        assert lab.run_coroutine(cancel_connect())
 
 
 class TestClosedConnection:
@@ -83,30 +85,30 @@ class TestClosedConnection:
         go.fill_with(1)
         go("con add {S} c")
         (message,) = go("con next {S} c --no-ack --as worker")
-        lab.do(message.client.close())
+        lab.run_coroutine(message.client.close())
         with raises(ClientError, snapshot):
-            lab.do(send_ack(message, b"", 1))
+            lab.run_coroutine(send_ack(message, b"", 1))
 
     def test_bulk_publish_sends_nothing(self, lab, snapshot):
-        client = lab.do(lab.connect("closed"))
-        lab.do(client.close())
+        client = lab.run_coroutine(lab.connect("closed"))
+        lab.run_coroutine(client.close())
         with raises(ClientError, snapshot, "closed", 0):
-            lab.do(client.publish_many("a", b"x", 3))
+            lab.run_coroutine(client.publish_many("a", b"x", 3))
 
     def test_sync_fails_at_once(self, lab):
         client = connect_externally(lab)
-        lab.do(client.close())
+        lab.run_coroutine(client.close())
         with pytest.raises(nats.errors.ConnectionClosedError):
-            lab.do(asyncio.wait_for(sync(client), 5))
+            lab.run_coroutine(asyncio.wait_for(sync(client), 5))
 
 
 def test_external_client_counts_dropped_messages(go, lab):
     client = connect_externally(lab)
-    lab.do(client.subscribe("a", pending_msgs_limit=2))
-    lab.do(sync(client))
+    lab.run_coroutine(client.subscribe("a", pending_msgs_limit=2))
+    lab.run_coroutine(sync(client))
     go("pub a x --count 5")
-    lab.do(sync(client))
-    lab.do(client.close())
+    lab.run_coroutine(sync(client))
+    lab.run_coroutine(client.close())
     assert client.dropped == 3
 
 
@@ -118,7 +120,7 @@ def test_watch_shows_the_last_result_and_the_error(lab, wait_for, snapshot):
             raise ClientError("broken")
         return results.pop()
 
-    watching = lab.do(Watching(Context("nats x", "nats x", {}, None), "watch", look, 0.01).go())
+    watching = lab.run_coroutine(Watching(Context("nats x", "nats x", {}, None), "watch", look, 0.01).go())
     wait_for(lambda: watching.trouble)
     assert_message(watching.stop(), snapshot, "first", "broken")
 
@@ -128,7 +130,8 @@ def test_stopped_watch_stops_polling(lab):
         return Text("x")
 
     stopped, running = (
-        lab.do(Watching(Context("nats x", "nats x", {}, None), "watch", look, 0.01).go()) for _ in range(2)
+        lab.run_coroutine(Watching(Context("nats x", "nats x", {}, None), "watch", look, 0.01).go())
+        for _ in range(2)
     )
     count = stopped.stop().count
     running.wait(count=running.count + 3)
@@ -168,7 +171,7 @@ def test_socks_proxy_requiring_a_login_is_reported(go, lab, snapshot):
 def test_nkey_login_without_nkey_users_is_refused(lab, snapshot):
     seed = nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER).decode()
     with raises(ClientError, snapshot, "nkey", volatile=[r"\bU[A-Z2-7]{4,}\S*"]):
-        lab.do(lab.connect("a", nkeys_seed_str=seed))
+        lab.run_coroutine(lab.connect("a", nkeys_seed_str=seed))
 
 
 @pytest.mark.slow

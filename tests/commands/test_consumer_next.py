@@ -134,16 +134,16 @@ class TestFetch:
         monkeypatch.setattr(pull, "SHORT_EXPIRY", 60)
         go.fill_with(2)
         go("con add {S} c --max-pending 1 --max-pull-expire 10ms")
-        api, received, requests = Api(go.lab.do(go.lab.client("you"))), [], []
+        api, received, requests = Api(go.lab.run_coroutine(go.lab.client("you"))), [], []
 
         async def keep(message):
             received.append(message)
             return False
 
         fetch = pull.Pull(2, 60, go.info("c")["config"], no_wait=True)
-        waiting = Later(lambda: go.lab.do(fetch.run(api, go.stream, "c", keep, requests.append)))
+        waiting = Later(lambda: go.lab.run_coroutine(fetch.run(api, go.stream, "c", keep, requests.append)))
         wait_for(lambda: received and sum(line.startswith("<<< 408") for line in requests) > 2)
-        go.lab.do(pull.send_ack(received[0], b"", 5))
+        go.lab.run_coroutine(pull.send_ack(received[0], b"", 5))
         assert waiting.result().status == 200
         assert [message.seq for message in received] == [1, 2]
 

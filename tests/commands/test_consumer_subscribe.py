@@ -89,7 +89,7 @@ class TestOrdered:
                 await client.publish(f"{go.subject}.c.{i}", b"x")
             await client.jetstream().publish(f"{go.subject}.d", b"x")
 
-        go.lab.do(fill())
+        go.lab.run_coroutine(fill())
         assert seqs(go("sub --stream {S} --direct --last -T")) == [1107]
         assert seqs(go("sub '{s}.c.*' --direct --last -T")) == [1106]
         assert seqs(go("sub --stream {S} --direct --last-per-subject -T")) == [3, *range(6, 1108)]

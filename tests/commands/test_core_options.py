@@ -42,8 +42,10 @@ def new_events(lab, since, kind):
 def test_command_leaves_no_subscription(go, lab, line):
     def subscriptions():
         go(line)
-        lab.do(lab.hub.sync())
-        lab.do(job.sync(lab.do(lab.fleet.watcher_client())))  # the connection on which `trace` listened
+        lab.run_coroutine(lab.hub.sync())
+        lab.run_coroutine(
+            job.sync(lab.run_coroutine(lab.fleet.watcher_client()))
+        )  # the connection on which `trace` listened
         return lab.server("n1").report("varz")["subscriptions"]
 
     go.make()
@@ -180,7 +182,7 @@ class TestReply:
         pid_file = tmp_path / "pid"
         program = external_program.Program(shlex.join(["sh", "-c", f"echo $$ > {pid_file}; exec sleep 60"]))
         with raises(CommandError, snapshot, "sh"):
-            lab.do(program.run("a", b"", limit=2))
+            lab.run_coroutine(program.run("a", b"", limit=2))
         assert not alive(int(pid_file.read_text()))
 
 
@@ -193,7 +195,7 @@ class TestSubscribe:
     def test_first_reason_for_ending_is_kept(self, go, lab):
         handle = go("sub a")
         for reason in ("first", "second"):
-            lab.do(handle.finish(reason))
+            lab.run_coroutine(handle.finish(reason))
         assert handle.why == "first"
 
     def test_wait_returns_when_the_count_is_reached(self, go):
@@ -251,7 +253,7 @@ class TestTerminal:
         handle = go("sub a --count 3 --wait 30s --raw")
         go("pub a 'm{{Count}}' --count 3")
         printed = []
-        while lines := lab.do(handle.lines()):
+        while lines := lab.run_coroutine(handle.lines()):
             printed += lines
         assert printed == [b"m1", b"m2", b"m3"]
 
@@ -259,7 +261,7 @@ class TestTerminal:
     def test_timeout_is_raised_after_the_last_line(self, go, lab, terminal):
         handle = go("sub a --count 1 --wait 10ms")
         with pytest.raises(Timeout):
-            lab.do(handle.lines())
+            lab.run_coroutine(handle.lines())
 
     def test_slow_reader_loses_no_message(self, go, lab, terminal, monkeypatch):
         monkeypatch.setattr(job, "MAX_KEPT", 10)
@@ -267,20 +269,20 @@ class TestTerminal:
         go("pub a '{{Count}}' --count 50")
         handle.wait(count=6)
         printed = []
-        while lines := lab.do(handle.lines()):
+        while lines := lab.run_coroutine(handle.lines()):
             printed += lines
         assert printed == [b"%d" % number for number in range(1, 51)]
 
     def test_dump_to_standard_output(self, go, lab, terminal):
         handle = go("sub a --dump -")
         go("pub a x")
-        (line,) = lab.do(handle.lines())
+        (line,) = lab.run_coroutine(handle.lines())
         assert (json.loads(line)["Data"], handle.line_end) == ("eA==", b"\0")
 
     def test_events_are_printed_as_cloud_events(self, go, lab, terminal):
         handle = go("events --no-srv-advisory --subjects e --cloudevent")
         go("""pub e '{"type": "io.nats.a.b.v1.c"}'""")
-        assert json.loads(lab.do(handle.lines())[0])["source"] == "urn:nats:a"
+        assert json.loads(lab.run_coroutine(handle.lines())[0])["source"] == "urn:nats:a"
 
     @pytest.mark.slow
     def test_external_subscription_reports_a_lost_connection(
@@ -334,7 +336,9 @@ class TestEvents:
     def test_stopped_listener_leaves_no_subscription(self, go, lab):
         def subscriptions():
             go("events").stop()
-            lab.do(job.sync(lab.do(lab.fleet.system_client())))  # the connection on which it listened
+            lab.run_coroutine(
+                job.sync(lab.run_coroutine(lab.fleet.system_client()))
+            )  # the connection on which it listened
             return lab.server("n1").report("varz")["subscriptions"]
 
         assert subscriptions() == subscriptions()

@@ -55,7 +55,7 @@ def test_concurrent_increments_are_all_counted(go: Bench, lab: Lab) -> None:
         adds = (clients[i % 5].store("c.many", headers={"Nats-Incr": "+1"}) for i in range(100))
         return await asyncio.gather(*adds)
 
-    values = lab.do(all_of_them())
+    values = lab.run_coroutine(all_of_them())
     assert sorted(int(ack.val) for ack in values) == list(range(1, 101))
     assert go("counter get c.many").value == 100
     with ThreadPoolExecutor(8) as threads:

@@ -30,9 +30,11 @@ def scripted_leaders(*leaders):
 @pytest.fixture
 def step_down(lab):
     def run(look, preferred=None, timeout=5):
-        api = Api(lab.do(lab.client("you")), timeout=timeout)
+        api = Api(lab.run_coroutine(lab.client("you")), timeout=timeout)
         harmless_request = "INFO"
-        return lab.do(transfer_leadership(api, harmless_request, look, "stream S", preferred, "", True, 0.01))
+        return lab.run_coroutine(
+            transfer_leadership(api, harmless_request, look, "stream S", preferred, "", True, 0.01)
+        )
 
     return run
 
@@ -56,7 +58,7 @@ def test_step_down_reports_a_non_preferred_winner(step_down, snapshot):
 
 def test_unknown_stream_is_not_taken_for_one_without_a_leader(lab):
     with pytest.raises(JetStreamError) as caught:
-        lab.do(make_probe(Api(lab.do(lab.client("you"))), "STREAM.INFO.NOPE")(5))
+        lab.run_coroutine(make_probe(Api(lab.run_coroutine(lab.client("you"))), "STREAM.INFO.NOPE")(5))
     assert caught.value.code == 10059
 
 
@@ -66,7 +68,7 @@ async def ignore_step_down(_name, _target):
 
 def test_balance_stops_when_a_stream_has_no_leader(lab, snapshot):
     with raises(Timeout, snapshot, "A", "n1"):
-        lab.do(
+        lab.run_coroutine(
             balance_leaders(
                 "stream",
                 {"A": scripted_leaders("n1", ""), "B": scripted_leaders("n1")},
@@ -77,7 +79,7 @@ def test_balance_stops_when_a_stream_has_no_leader(lab, snapshot):
 
 
 def test_balance_reports_another_winner(lab, snapshot):
-    result = lab.do(
+    result = lab.run_coroutine(
         balance_leaders(
             "stream", {"A": scripted_leaders("n1", "n3"), "B": scripted_leaders("n1")}, ignore_step_down, 0.01
         )

@@ -42,7 +42,7 @@ def test_mqtt_and_websocket_clients_exchange_messages(flags: str, snapshot) -> N
             with raises(ClientError, snapshot):
                 await endpoint.connect("stranger", token="a guess")
 
-    lab.do(talk())
+    lab.run_coroutine(talk())
 
 
 @pytest.mark.parametrize("auth", ["jwt", "nkeys"])
@@ -52,25 +52,27 @@ def test_origins_and_logins_survive_reload_and_restart(auth: str, snapshot) -> N
     lab.add_user("web")
     lab.server("n1").restart()
     assert lab.websocket.url == url
-    lab.do(lab.do(lab.websocket.connect("page", origin="https://shop.example", user="web")).close())
+    lab.run_coroutine(
+        lab.run_coroutine(lab.websocket.connect("page", origin="https://shop.example", user="web")).close()
+    )
     with raises(ClientError, snapshot, 403, "http://shop.example", "allowed_origins"):
-        lab.do(lab.websocket.connect("page", origin="http://shop.example"))
+        lab.run_coroutine(lab.websocket.connect("page", origin="http://shop.example"))
 
 
 def test_routing_view_does_not_show_mqtt_as_missed(snapshot) -> None:
     lab = Lab.up(mqtt=True)
-    sign = lab.do(lab.mqtt.connect("sign"))
-    lab.do(sign.subscribe("menu"))
+    sign = lab.run_coroutine(lab.mqtt.connect("sign"))
+    lab.run_coroutine(sign.subscribe("menu"))
     lab.look()
     go("pub menu mint")
-    assert lab.do(sign.received(1))
+    assert lab.run_coroutine(sign.received(1))
     lab.look()
     picture = repr(go("%natslab picture routing"))
     assert stable(picture) == snapshot
     assert "\nsign " in picture
 
     assert mentions(go("%natslab picture journey"), "MQTT")
-    lab.do(sign.close())
+    lab.run_coroutine(sign.close())
 
 
 def test_the_browser_gets_a_login_only_for_a_server_of_the_lab(snapshot) -> None:
@@ -89,7 +91,7 @@ def test_invalid_endpoint_options_are_refused(snapshot) -> None:
 def test_websocket_client_answers_the_ping_of_the_server(wait_for):
     lab = Lab.up(websocket=True)
     lab.configure('ping_interval: "200ms"\nping_max: 1000')
-    page = lab.do(lab.websocket.connect("page"))
+    page = lab.run_coroutine(lab.websocket.connect("page"))
 
     def rtt():
         """The server measures it during the login, and again only when it receives a PONG."""
@@ -98,34 +100,34 @@ def test_websocket_client_answers_the_ping_of_the_server(wait_for):
         )
 
     at_login = rtt()
-    wait_for(lambda: lab.do(page.received()) == [] and rtt() != at_login)
-    lab.do(page.close())
+    wait_for(lambda: lab.run_coroutine(page.received()) == [] and rtt() != at_login)
+    lab.run_coroutine(page.close())
 
 
 def test_websocket_payload_may_contain_line_ends(snapshot):
     lab = Lab.up(websocket=True)
-    page = lab.do(lab.websocket.connect("page"))
-    lab.do(page.send("SUB a 1"))
+    page = lab.run_coroutine(lab.websocket.connect("page"))
+    lab.run_coroutine(page.send("SUB a 1"))
     go("pub a", "one\r\nPONG\r\nthree")
-    assert lab.do(page.received()) == ["MSG a 1 16", "one\r\nPONG\r\nthree"]
+    assert lab.run_coroutine(page.received()) == ["MSG a 1 16", "one\r\nPONG\r\nthree"]
     with raises(ClientError, snapshot, "-ERR"):
-        lab.do(page.send("SUB _NATSLAB.x 2"))
-    lab.do(page.close())
+        lab.run_coroutine(page.send("SUB _NATSLAB.x 2"))
+    lab.run_coroutine(page.close())
     with raises(ClientError, snapshot, "lab.websocket.connect"):
-        lab.do(page.send())
+        lab.run_coroutine(page.send())
 
 
 def test_mqtt_client_acknowledges_qos_1_and_reports_misuse(snapshot, wait_for):
     lab = Lab.up(mqtt=True)
-    device = lab.do(lab.mqtt.connect("device"))
-    lab.do(device.subscribe("a", qos=1))
-    lab.do(device.publish("a", "hello", qos=1))
-    assert lab.do(device.received(1)) == [("a", "hello", 1)]
+    device = lab.run_coroutine(lab.mqtt.connect("device"))
+    lab.run_coroutine(device.subscribe("a", qos=1))
+    lab.run_coroutine(device.publish("a", "hello", qos=1))
+    assert lab.run_coroutine(device.received(1)) == [("a", "hello", 1)]
     wait_for(lambda: go("consumer ls $MQTT_msgs")[0].ack_floor.stream_seq == 1)
     with raises(ClientError, snapshot, "QoS", 2):
-        lab.do(device.publish("a", "x", qos=2))
+        lab.run_coroutine(device.publish("a", "x", qos=2))
     with raises(ClientError, snapshot, "$MQTT/sub/x"):
-        lab.do(device.subscribe("$MQTT/sub/x"))
-    lab.do(device.close())
+        lab.run_coroutine(device.subscribe("$MQTT/sub/x"))
+    lab.run_coroutine(device.close())
     with raises(ClientError, snapshot, "lab.mqtt.connect"):
-        lab.do(device.publish("a", "x"))
+        lab.run_coroutine(device.publish("a", "x"))

@@ -235,7 +235,7 @@ class TestKeys:
         async def all_of_them() -> None:
             await asyncio.gather(*(increment() for _ in range(30)))
 
-        lab.do(all_of_them())
+        lab.run_coroutine(all_of_them())
         got = go("kv get COUNT n")
         assert (got.value, got.revision) == (b"30", 30)
 
@@ -296,7 +296,7 @@ class TestKeys:
                 await js.publish_async(f"$KV.MANY.k{i:04}", b"%d" % i)
             await js.publish_async_completed()
 
-        lab.do(fill())
+        lab.run_coroutine(fill())
         entries = list(go("kv ls MANY"))
         assert [(e.key, e.value) for e in entries] == [(f"k{i:04}", b"%d" % i) for i in range(1500)]
         assert len(asked) == answers  # each request costs the server as much as thousands of keys
@@ -328,7 +328,7 @@ class TestKeys:
                 await kv.put("a", value)
             await kv.put("b", b"3")
 
-        lab.do(made())
+        lab.run_coroutine(made())
         assert not go("kv info PY").stream.config.allow_direct
         assert [e.value for e in go("kv history PY a")] == [b"1", b"2"]
         assert go("kv ls PY").keys == ["a", "b"]

@@ -63,7 +63,7 @@ def test_permissions_are_replaced_and_users_removed(up: str) -> None:
     go("%natslab user add ann --pub-allow b")
     go("pub b x --user ann")
     for user in ("ann", "bob"):
-        lab.do(lab.connect(user, user=user))
+        lab.run_coroutine(lab.connect(user, user=user))
     assert {"ann", "bob"} <= connected(lab)
     go("%natslab user rm ann")
     go("%natslab account rm BILLING")

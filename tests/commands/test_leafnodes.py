@@ -61,6 +61,6 @@ def test_unreachable_domain_is_explained(lab: Lab, wait_for: Callable[..., float
 def test_a_domain_answers_as_soon_as_the_lab_is_ready(lab: Lab) -> None:
     lab.delay("hub", "edge1", 0.15)  # its subscriptions reach the hub well after its connection
     lab.server("edge1").restart()
-    lab.do(lab.fleet.wait_ready())
+    lab.run_coroutine(lab.fleet.wait_ready())
     assert "$JS.edge1.API.STREAM.>" in str(lab.server("hub").report("leafz", subscriptions=True))
     assert go("js stream ls --names --js-domain edge1 --on hub").names == []

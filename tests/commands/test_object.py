@@ -86,7 +86,7 @@ class TestObjects:
             assert found.data is not None
             return found.data, found.info.chunks
 
-        assert lab.do(other()) == (b"twelve chars", 4)
+        assert lab.run_coroutine(other()) == (b"twelve chars", 4)
         assert go("obj info FILES theirs").chunks == 3
         assert go("obj get FILES theirs").path.read_bytes() == b"y" * 300_000
 

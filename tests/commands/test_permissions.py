@@ -146,7 +146,7 @@ def test_why_reads_plain_client_violations_from_the_log(lab: Lab, go: Bench, sna
             await plain.flush()
             await plain.flush()  # the first may overtake what was buffered
 
-    lab.do(work())
+    lab.run_coroutine(work())
     go("pub menu x --user ann")
     refusal(go, "pub own x --user ann")
     for _ in range(2):

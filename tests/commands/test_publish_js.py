@@ -161,7 +161,7 @@ class TestStored:
             await one.publish_async_completed()
             await two.publish_async_completed()
 
-        lab.do(both())
+        lab.run_coroutine(both())
         told = store_events(lab, "MANY")
         for client, size in (("fast", 12500), ("faster", 2500)):
             own = [e for e in told if e.client == client]
@@ -186,7 +186,7 @@ class TestStored:
             assert lab.hub.ackers.get(message.reply, "worker") == "worker"
             await sub.unsubscribe()
 
-        lab.do(consume())
+        lab.run_coroutine(consume())
         lab.settle()
         since = lab.tape.between(before, lab.tape.head)
         assert not [e for e in since if isinstance(e, event.Pub)]

@@ -29,7 +29,7 @@ def calc(shared: Lab):
 
         await service.add_group(name="shop.v2").add_endpoint(name="sell", handler=sell)
 
-    shared.do(own())
+    shared.run_coroutine(own())
     yield handles
     for handle in handles:
         handle.stop()
@@ -49,7 +49,7 @@ def test_instances_are_sorted_by_version(shared: Lab, go: Bench) -> None:
         for version in ("2.0.0", "1.0.0") * 3:
             await add_service(await shared.client("mixed"), name="mixed", version=version)
 
-    shared.do(start())
+    shared.run_coroutine(start())
     listed = go("service ls mixed")
     assert [row[1:3] for row in listed.rows] == [["1.0.0", "3"], ["2.0.0", "3"]]
     assert [one["version"] for one in listed] == ["1.0.0"] * 3 + ["2.0.0"] * 3, (

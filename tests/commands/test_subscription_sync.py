@@ -27,7 +27,9 @@ def test_interest_is_awaited_across_a_slow_gateway_but_not_during_a_fault(lab, m
     go("natslab delay EAST WEST 300ms")
     news = go("sub news --on WEST-n1")
     for server in ("EAST-n1", "EAST-n2"):
-        assert "news" in str(lab.do(lab.fleet.query(server, "gatewayz", accounts=True, subscriptions=True)))
+        assert "news" in str(
+            lab.run_coroutine(lab.fleet.query(server, "gatewayz", accounts=True, subscriptions=True))
+        )
         go(f"pub news x --on {server}")
     assert news.wait(count=2).count == 2
 
@@ -48,4 +50,4 @@ def test_cancellation_with_the_reply_is_not_lost(lab):
         await asyncio.wait([asking])
         return asking.cancelled()
 
-    assert lab.do(cancelled())
+    assert lab.run_coroutine(cancelled())

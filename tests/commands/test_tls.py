@@ -37,7 +37,7 @@ def up(line: str) -> Lab:
 
 def refused(lab: Lab, **options: object) -> ClientError:
     with pytest.raises(ClientError) as raised:
-        lab.do(lab.connect("late", **options))
+        lab.run_coroutine(lab.connect("late", **options))
     return raised.value
 
 
@@ -107,7 +107,7 @@ def test_expired_certificate_is_reported_until_rotated() -> None:
     go("pub a hi")
     go("%natslab cert issue old --age 2y")
     go("%natslab cert rotate old")
-    lab.do(lab.fleet.server("n1").restart())
+    lab.run_coroutine(lab.fleet.server("n1").restart())
     until(lambda: lab.hub.clients["you"].locked_out)
     assert mentions(cause(refusal("pub a hi"), refusal("bench pub a --msgs 1")), "expired")
     (problem,) = go("server check server --name n1 --tls-cert-warn 1d").criticals
@@ -150,9 +150,9 @@ def test_tls_requests_and_close_do_not_hang() -> None:
     lab = up("up --tls")
     go("sub q")
     assert mentions(refusal("bench service request q --msgs 1 --timeout 200ms"), "0.2", "--timeout")
-    client = lab.do(lab.connect("ann"))
+    client = lab.run_coroutine(lab.connect("ann"))
     go("%natslab freeze n1")
-    lab.do(asyncio.wait_for(client.close(), 20))
+    lab.run_coroutine(asyncio.wait_for(client.close(), 20))
     go("%natslab thaw n1")
 
 
@@ -190,14 +190,14 @@ def test_verify_and_map_takes_the_user_from_the_certificate(snapshot) -> None:
 
 def test_token_websocket_and_mqtt_clients_get_through_mutual_tls() -> None:
     lab = up("up --mutual --auth callout --websocket --mqtt")
-    page, sign = lab.do(lab.websocket.connect("page")), lab.do(lab.mqtt.connect("sign"))
-    lab.do(page.send("SUB menu 1"))
-    lab.do(sign.subscribe("menu"))
+    page, sign = lab.run_coroutine(lab.websocket.connect("page")), lab.run_coroutine(lab.mqtt.connect("sign"))
+    lab.run_coroutine(page.send("SUB menu 1"))
+    lab.run_coroutine(sign.subscribe("menu"))
     go(f"pub menu mint --token {lab.callout.issue('ann')}")
-    assert "mint" in repr(lab.do(sign.received(1)))
-    assert "mint" in lab.do(page.received())
-    lab.do(page.close())
-    lab.do(sign.close())
+    assert "mint" in repr(lab.run_coroutine(sign.received(1)))
+    assert "mint" in lab.run_coroutine(page.received())
+    lab.run_coroutine(page.close())
+    lab.run_coroutine(sign.close())
 
 
 def test_timeout_on_a_tls_first_server_suggests_tlsfirst() -> None:

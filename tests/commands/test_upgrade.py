@@ -64,10 +64,10 @@ def test_a_setting_that_is_too_new_leaves_the_server_running():
 
 def test_request_that_an_old_single_server_lacks_is_not_sent():
     with Lab.up(version="2.12", watch=False) as lab:
-        client = lab.do(lab.client("tester"))
+        client = lab.run_coroutine(lab.client("tester"))
         sent = client.stats["out_msgs"]
         with pytest.raises(NatslabError, match=r"2\.14"):
-            lab.do(Api(client).call("CONSUMER.RESET.S.C"))
+            lab.run_coroutine(Api(client).call("CONSUMER.RESET.S.C"))
         assert client.stats["out_msgs"] == sent
 
 
@@ -163,7 +163,7 @@ def test_an_interrupt_leaves_the_server_running(action, state):
         return task.cancelled(), server.state, server.overlay
 
     with Lab.up(watch=False) as lab:
-        assert lab.do(interrupt(lab.fleet)) == (True, "up", {})
+        assert lab.run_coroutine(interrupt(lab.fleet)) == (True, "up", {})
 
 
 def test_another_version_is_fetched_in_an_environment_without_pip(tmp_path):

@@ -26,7 +26,7 @@ def test_waits_for_a_leader_with_a_quorum_and_for_replicas(lab):
 
     lab.heal()
     lab.run("natslab wait replicas ORDERS")
-    assert [info["state"]["messages"] for info in lab.do(lab.fleet.streams(old))] == [3]
+    assert [info["state"]["messages"] for info in lab.run_coroutine(lab.fleet.streams(old))] == [3]
 
     lab.isolate(old)
     lab.heal()  # too soon for the leader to notice

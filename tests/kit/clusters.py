@@ -84,7 +84,7 @@ def rejoined(lab, stream):
     A leader needs only a majority. A new consumer with one replica is placed on any of the stream's servers,
     and if that one has not reconnected since a cut, the request to create it is never answered.
     """
-    lab.do(lab.fleet.wait_ready())
+    lab.run_coroutine(lab.fleet.wait_ready())
     end = time.monotonic() + 60
     while True:
         cluster = ask(lab, f"STREAM.INFO.{stream}")["cluster"]

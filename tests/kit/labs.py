@@ -17,7 +17,9 @@ from tests.kit.waiting import wait_until
 def streams(lab: Lab) -> dict[str, str]:
     """Map each stream to a server that hosts it. Use monitoring, so that no client has to connect."""
     up = [name for name, server in lab.servers.items() if server.state == "up"]
-    return {s["name"]: name for name in up for s in lab.do(lab.fleet.streams(name, account=LEARNER))}
+    return {
+        s["name"]: name for name in up for s in lab.run_coroutine(lab.fleet.streams(name, account=LEARNER))
+    }
 
 
 def mend(lab: Lab) -> None:
@@ -29,8 +31,8 @@ def mend(lab: Lab) -> None:
             server.start()
     if any(link.state != "open" for link in lab.fleet.links.values()):
         lab.heal()
-    lab.do(lab.fleet.wait_ready())
-    lab.do(lab.reconnected())
+    lab.run_coroutine(lab.fleet.wait_ready())
+    lab.run_coroutine(lab.reconnected())
 
 
 def wait_for_deleted_files(lab: Lab) -> None:

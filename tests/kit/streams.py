@@ -57,7 +57,7 @@ class Bench:
         async def ask() -> dict[str, Any]:
             return await Api(await self.lab.client("test")).call(self.fill(subject), body)
 
-        return self.lab.do(ask())
+        return self.lab.run_coroutine(ask())
 
     def info(self, consumer: str) -> dict[str, Any]:
         """Return the server's CONSUMER.INFO response."""

@@ -191,7 +191,7 @@ def test_users_own_nats_gets_no_hint(kernel, port):
 
 def test_natslabs_own_clients_get_no_hint(kernel, port):
     assert kernel.succeed("%nats pub a b\nawait (await lab.connect('till')).close()") == []
-    assert kernel.succeed("lab.do(lab.do(nats.connect(lab.url)).close())") == []
+    assert kernel.succeed("lab.run_coroutine(lab.run_coroutine(nats.connect(lab.url)).close())") == []
     output = kernel.run(f"%natslab attach nats://localhost:{port}")
     assert output.error and output.hints == []
 

@@ -21,7 +21,7 @@ def test_invalid_changes_are_refused_and_an_import_can_be_removed(snapshot):
         for name in ("SHOP", "BANK"):
             lab.add_account(name)
         go("natslab account export SHOP 'orders.*'")
-        lab.do(accounts.add_import("BANK", "orders.*", "SHOP"))
+        lab.run_coroutine(accounts.add_import("BANK", "orders.*", "SHOP"))
         for change, fact in [
             (accounts.add("SHOP", colour=1), "colour"),
             (accounts.remove_export("SHOP", "news"), "orders.*"),
@@ -30,11 +30,11 @@ def test_invalid_changes_are_refused_and_an_import_can_be_removed(snapshot):
             (accounts.remove_import("BANK", "news", "SHOP"), "orders.*"),
         ]:
             with pytest.raises(LabError) as caught:
-                lab.do(change)
+                lab.run_coroutine(change)
             assert mentions(caught.value, fact)
             assert stable(caught.value) == snapshot
         assert "orders.*" in imported_subjects(lab, "BANK")
-        lab.do(accounts.remove_import("BANK", "orders.*", "SHOP"))
+        lab.run_coroutine(accounts.remove_import("BANK", "orders.*", "SHOP"))
         assert "orders.*" not in imported_subjects(lab, "BANK")
 
 
@@ -61,7 +61,7 @@ def test_handwritten_configuration_is_not_replaced_by_an_account_change():
 def test_changed_jwt_permissions_close_the_users_connection():
     with Lab.up(auth="jwt") as lab:
         lab.add_user("ann")
-        client = lab.do(lab.connect("phone", user="ann"))
+        client = lab.run_coroutine(lab.connect("phone", user="ann"))
         first = client.client_id
         lab.add_user("ann", pub_deny=["secret"])
         until(
@@ -79,7 +79,7 @@ def test_callout_grant_can_expire_and_allow_responses():
         go("reply help ok --token t --as helper")
         assert go("request help ''").data == b"ok"
         lab.callout.use(lambda request: Grant("ben", expires=1))
-        first = lab.do(lab.connect("short", token="t2")).client_id
+        first = lab.run_coroutine(lab.connect("short", token="t2")).client_id
 
         def close_reasons():
             closed = lab.server("n1").report("connz", state=1)["connections"]

@@ -26,5 +26,5 @@ def test_subscriber_receives_what_was_published_before_it_is_killed(lab):
     assert published.wait(TIMEOUT)
     go("natslab kill reader")
     assert subscriber.count == 1
-    connections = lab.do(lab.fleet.query("n1", "connz"))["connections"]
+    connections = lab.run_coroutine(lab.fleet.query("n1", "connz"))["connections"]
     assert {"reader", "writer"} & {connection.get("name") for connection in connections} == {"writer"}

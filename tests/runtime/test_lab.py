@@ -23,7 +23,7 @@ def publish(lab: Lab, subject: str, *payloads: bytes) -> None:
         for payload in payloads:
             await client.publish(subject, payload)
 
-    lab.do(go())
+    lab.run_coroutine(go())
 
 
 def test_unknown_module_attribute_raises_attribute_error() -> None:
@@ -41,7 +41,7 @@ def test_lab_client_is_cached_until_it_is_closed(lab: Lab) -> None:
         third = await lab.client("shop")
         assert third is not first and third.is_connected
 
-    lab.do(go())
+    lab.run_coroutine(go())
 
 
 def test_view_action_runs_without_the_magics(lab: Lab) -> None:
@@ -51,7 +51,7 @@ def test_view_action_runs_without_the_magics(lab: Lab) -> None:
         for _ in range(200):
             if any(message["op"] == op for message in said):
                 return
-            lab.do(asyncio.sleep(0.05))
+            lab.run_coroutine(asyncio.sleep(0.05))
         pytest.fail(f"no {op}: {said}")
 
     frames = lab.view("topology").frames(said.append)

@@ -117,7 +117,7 @@ def test_views_recover_after_the_leader_is_killed(go: Group) -> None:
     gone = led(go.lab, go.stream)
     go.lab.server(gone).kill()
     assert mentions(go.lab.view("stream", go.stream).describe(), gone, "down")
-    go.lab.do(go.lab.reconnected())
+    go.lab.run_coroutine(go.lab.reconnected())
     assert led(go.lab, go.stream) != gone != led(go.lab, go.stream, "c")
     go.fill_with(5)
     answer_some(go)
@@ -220,7 +220,7 @@ def test_r1_stream_is_shown_as_down_with_its_server(go: Group, wait_for: WaitFor
         assert mentions(shown.describe(), home, "down"), view
         assert shown.state.streams[go.stream].messages == 4
     go.lab.server(home).start()
-    go.lab.do(go.lab.reconnected())
+    go.lab.run_coroutine(go.lab.reconnected())
     led(go.lab, go.stream, "c")
     go.fill_with(2)
     go("con next {S} c --count 1 --ack")

@@ -244,10 +244,10 @@ def test_single_events_resume_after_a_burst(lab: natslab.Lab) -> None:
         for _ in range(count):
             await client.publish("rush.a", b"x")
 
-    lab.do(rush(2_000))
+    lab.run_coroutine(rush(2_000))
     assert lab.view("routing").state.published == 2_000
     head = lab.tape.head
-    lab.do(rush(3))
+    lab.run_coroutine(rush(3))
     assert lab.view("routing").state.published == 2_003
     told = [e for e in lab.tape.between(head, lab.tape.head) if isinstance(e, Pub)]
     assert [e.traced for e in told] == [True] * 3
@@ -263,7 +263,7 @@ def test_subscription_after_a_burst_is_recorded_after_it(lab: natslab.Lab) -> No
         await late.subscribe("rush.*")
         await late.sync()
 
-    lab.do(go())
+    lab.run_coroutine(go())
     lab.settle()
     events = lab.tape.between(0, lab.tape.head)
     came = next(e.n for e in events if isinstance(e, Sub) and e.client == "late")

@@ -132,14 +132,14 @@ def test_the_real_program_needs_each_permission(lab: Lab, go: Any, program: Any,
 
     for line in lines:
         go(line)
-    assert lab.do(works("app"))
+    assert lab.run_coroutine(works("app"))
     needs = lab.permissions.needs(name)
     assert not needs.spare and 3 < len(needs.without) < 10
     go(needs.line.lstrip("%"))
-    assert lab.do(works(name)), lab.permissions.violations
+    assert lab.run_coroutine(works(name)), lab.permissions.violations
     for lacking, others in needs.without.items():
         lab.permissions.assign(name, others)
-        assert not lab.do(works(name)), lacking
+        assert not lab.run_coroutine(works(name)), lacking
 
 
 @pytest.mark.slow

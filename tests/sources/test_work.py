@@ -34,7 +34,7 @@ async def send_and_work(client):
 
 def record(lab, connecting):
     before = lab.tape.head
-    lab.do(send_and_work(lab.do(connecting)))
+    lab.run_coroutine(send_and_work(lab.run_coroutine(connecting)))
     lab.settle()
     return lab.tape.between(before, lab.tape.head)
 
@@ -67,7 +67,7 @@ def test_a_skipped_or_retried_message_is_not_unfinished(lab):
             pass
         await client.close()
 
-    lab.do(work())
+    lab.run_coroutine(work())
     assert "unfinished" not in [answer.topic for answer in lab.run("natslab why retrier")]
 
 

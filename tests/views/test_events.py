@@ -472,7 +472,7 @@ def test_real_lab_events_are_listed_in_order(wait_for: Callable[..., float]) -> 
         first = lab.view("events").state.entries[0]
         assert (first.verb, first.items, first.note) == ("up", ["n1", "n2", "n3"], server_version())
         wait_for(lambda: ("leader", "leads", "meta") in listed_items(lab))
-        client = lab.do(lab.client("shop"))
+        client = lab.run_coroutine(lab.client("shop"))
         place = client.server
         lab.server(place).kill()
         expected = [

@@ -216,7 +216,7 @@ def test_worker_is_drawn_before_its_first_message(lab):
         await client.publish("$JS.API.CONSUMER.MSG.NEXT.WAIT.crew", b"1", reply=inbox)
 
     def is_drawn():
-        lab.do(pull())
+        lab.run_coroutine(pull())
         return list_lines(flow.draw(Player(lab.tape, "flow").at())) == [("early", "consumer/WAIT/crew")]
 
     wait_until(is_drawn)

@@ -70,7 +70,7 @@ def client(lab: Lab, name: str, user: str, on: str = "n1", *, sub: str = "", pub
         await made.sync()
         return made
 
-    return lab.do(begin())
+    return lab.run_coroutine(begin())
 
 
 @pytest.mark.slow
@@ -147,7 +147,7 @@ def test_journey_and_routing_name_the_other_account(lab: Lab) -> None:
     client(lab, "untraced", "guest", pub="tokyo")
     assert routing.table(view.state).rows[0] == row
     traced(lab, "tokyo", "nats pub tokyo x")
-    lab.do(kitchen.close())
+    lab.run_coroutine(kitchen.close())
     assert routing.table(view.state).rows[0] == row
 
 
@@ -168,7 +168,7 @@ def test_no_interest_names_the_closest_subscriber(lab: Lab, wait_for: Callable[.
     traced(lab, "oslo", "nats pub oslo x")
     late = client(lab, "late", "guest", sub="oslo")
     assert snapshotted(listeners(traced(lab, "oslo"))["late"])[0] == "passed"
-    lab.do(late.close())
+    lab.run_coroutine(late.close())
     # The server reads each connection by itself, and delivers to this one until it has read its end.
     wait_for(lambda: "late" not in [c.get("name") for c in lab.server("n1").report("connz")["connections"]])
     state = traced(lab, "oslo", "nats pub oslo x")

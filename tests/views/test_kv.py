@@ -585,7 +585,7 @@ def test_real_history_delete_and_purge(lab: Lab) -> None:
         await bucket.put("b", b"x")
         await bucket.purge("b")
 
-    lab.do(go())
+    lab.run_coroutine(go())
     state = until(lab, "REAL", lambda s: s.buckets["REAL"].history == 3 and s.buckets["REAL"].messages == 6)
     keys = state.buckets["REAL"].keys
     assert (keys["a"].kept, keys["a"].value, [e.why for e in keys["a"].entries][:2]) == (
@@ -611,7 +611,7 @@ def test_real_conditional_writes(lab: Lab) -> None:
             await bucket.create("a", b"4")
         return int(first)
 
-    first = lab.do(go())
+    first = lab.run_coroutine(go())
     state = until(lab, "CAS", lambda s: len(s.buckets["CAS"].tries) == 4)
     tries = state.buckets["CAS"].tries
     assert [(t.expected, t.ok) for t in tries] == [(0, True), (first, True), (first, False), (0, False)]
@@ -630,7 +630,7 @@ def test_real_expiry_leaves_a_marker(lab: Lab) -> None:
         await js.update_stream(info.config.evolve(allow_msg_ttl=True, subject_delete_marker_ttl=1.0))
         await js.publish("$KV.TTL.lease", b"w1", headers={"Nats-TTL": "1s"})
 
-    lab.do(go())
+    lab.run_coroutine(go())
     state = until(
         lab, "TTL", lambda s: [e.op for e in s.buckets["TTL"].keys["lease"].entries] == ["put", "marker"]
     )
@@ -654,13 +654,13 @@ def test_real_watcher_starts_and_stops(lab: Lab) -> None:
         client = await lab.client("shop")
         await (await client.jetstream().key_value("EYES")).put(key, b"2")
 
-    watch = lab.do(begin())
+    watch = lab.run_coroutine(begin())
     until(lab, "EYES", lambda s: [w.done for w in s.buckets["EYES"].watchers.values()] == [2])
-    lab.do(put("a"))
+    lab.run_coroutine(put("a"))
     state = until(lab, "EYES", lambda s: [w.rev for w in s.buckets["EYES"].watchers.values()] == [3])
     (watcher,) = state.buckets["EYES"].watchers.values()
     assert (watcher.client, watcher.pattern, watcher.done, watcher.gone) == ("dash", "", 2, math.inf)
-    lab.do(watch.stop())
+    lab.run_coroutine(watch.stop())
     until(lab, "EYES", lambda s: all(w.gone < math.inf for w in s.buckets["EYES"].watchers.values()))
 
 
@@ -673,11 +673,11 @@ def test_real_bucket_with_1000_keys_is_deleted(lab: Lab) -> None:
     async def end() -> None:
         await (await lab.client("shop")).jetstream().delete_key_value("MANY")
 
-    lab.do(go())
+    lab.run_coroutine(go())
     state = until(lab, "MANY", lambda s: s.buckets["MANY"].told == 1000)
     bucket = state.buckets["MANY"]
     assert len(bucket.keys) + bucket.counted == 1000 or sum(k.written for k in bucket.keys.values()) == 1000
-    lab.do(end())
+    lab.run_coroutine(end())
     state = until(lab, "MANY", lambda s: s.buckets["MANY"].gone < math.inf)
     assert mentions(kv.describe(state)[0], "MANY", "deleted")
 

@@ -584,17 +584,17 @@ def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
         async def clerk() -> Any:
             return (await lab.connect("clerk", servers=[lab.server("hub").url])).jetstream()
 
-        js, hub = lab.do(sensor()), lab.do(clerk())
-        lab.do(js.add_stream(name="EDGE", subjects=["sensors.>"]))
-        lab.do(js.publish("sensors.a", b"1"))
+        js, hub = lab.run_coroutine(sensor()), lab.run_coroutine(clerk())
+        lab.run_coroutine(js.add_stream(name="EDGE", subjects=["sensors.>"]))
+        lab.run_coroutine(js.publish("sensors.a", b"1"))
         edge = StreamSource(name="EDGE", external=ExternalStream(api="$JS.edge1.API"))
-        lab.do(hub.add_stream(StreamConfig(name="ALL", sources=[edge])))
+        lab.run_coroutine(hub.add_stream(StreamConfig(name="ALL", sources=[edge])))
         until(lab, "ALL", lambda s: s.links[0].carried == 1 and behind(s, s.links[0]) == 0)
         lab.cut("edge1", "hub")
         for i in range(5):
-            lab.do(js.publish("sensors.a", b"%d" % i))
+            lab.run_coroutine(js.publish("sensors.a", b"%d" % i))
         state = until(lab, "ALL", lambda s: behind(s, s.links[0]) == 5)
-        said = lab.do(hub.stream_info("ALL")).sources
+        said = lab.run_coroutine(hub.stream_info("ALL")).sources
         assert [source.lag for source in said] == [0], "its server cannot know better"
         assert mirrors.describe(state) == snapshot
         lab.heal()
@@ -611,16 +611,16 @@ def test_real_same_name_sources_differ_by_domain() -> None:
         async def at(server: str) -> Any:
             return (await lab.connect(f"at {server}", servers=[lab.server(server).url])).jetstream()
 
-        hub = lab.do(at("hub"))
+        hub = lab.run_coroutine(at("hub"))
         sources = [
             StreamSource(name="EDGE", external=ExternalStream(api=f"$JS.{edge}.API")) for edge in edges
         ]
-        lab.do(hub.add_stream(StreamConfig(name="ALL", sources=sources)))
+        lab.run_coroutine(hub.add_stream(StreamConfig(name="ALL", sources=sources)))
         for edge, count in zip(edges, (2, 3), strict=True):
-            js = lab.do(at(edge))
-            lab.do(js.add_stream(name="EDGE", subjects=[f"{edge}.>"]))
+            js = lab.run_coroutine(at(edge))
+            lab.run_coroutine(js.add_stream(name="EDGE", subjects=[f"{edge}.>"]))
             for i in range(count):
-                lab.do(js.publish(f"{edge}.new", b"%d" % i))
+                lab.run_coroutine(js.publish(f"{edge}.new", b"%d" % i))
         state = until(lab, "", lambda s: [li.carried for li in s.links] == [2, 3])
         assert [state.streams[li.origin].place for li in state.links] == list(edges)
         assert [[a for a, _ in li.pairs] for li in state.links] == [[1, 2], [1, 2, 3]]
@@ -646,14 +646,14 @@ def test_a_real_mirror_survives_deletes_refuses_writes_and_is_promoted(lab: Lab,
         await js.update_stream(StreamConfig(name="MIRROR", subjects=["mine.>"]))
         await js.publish("mine.new", b"")
 
-    lab.do(begin())
+    lab.run_coroutine(begin())
     state = until(lab, "MIRROR", lambda s: s.streams["MIRROR"].messages == 6)
     assert behind(state, state.links[0]) == 0
-    lab.do(remove())
+    lab.run_coroutine(remove())
     state = until(lab, "MIRROR", lambda s: spared(s, s.links[0]) == 1 and 3 in s.streams["BASE"].missing)
     assert (state.streams["BASE"].missing[3], state.streams["MIRROR"].has(3)) == ("deleted", True)
     assert [(b.stream, b.code, b.client) for b in state.bounces] == [("MIRROR", 10060, "shop")]
-    lab.do(promote())
+    lab.run_coroutine(promote())
     state = until(lab, "MIRROR", lambda s: s.links[0].cut < math.inf and s.streams["MIRROR"].last == 7)
     assert mirrors.describe(state)[0] == snapshot
 
@@ -669,7 +669,7 @@ def test_real_sources_with_filter_and_transform(lab: Lab) -> None:
             await js.publish("east.new", b"%d" % i)
             await js.publish(f"west.{'new' if i % 2 else 'old'}", b"%d" % i)
 
-    lab.do(go())
+    lab.run_coroutine(go())
     state = until(lab, "BOTH", lambda s: [li.carried for li in s.links] == [4, 2])
     east, west = state.links
     assert [a for a, _ in east.pairs] == [1, 2, 3, 4]
@@ -690,7 +690,7 @@ def test_real_lag_returns_to_zero_after_a_burst(lab: Lab) -> None:
             await asyncio.sleep(0)
 
     start = lab.tape.head
-    lab.do(go())
+    lab.run_coroutine(go())
     state = until(lab, "SLOW", lambda s: s.streams["SLOW"].messages == s.streams["FAST"].messages == 5000)
     assert (behind(state, state.links[0]), spared(state, state.links[0])) == (0, 0)
     player = Player(lab.tape, "mirrors", ("SLOW",))
@@ -706,7 +706,7 @@ def test_real_mirror_of_missing_stream_shows_error(lab: Lab) -> None:
     async def begin() -> None:
         await (await jetstream(lab)).add_stream(StreamConfig(name="EARLY", mirror=StreamSource(name="LATER")))
 
-    lab.do(begin())
+    lab.run_coroutine(begin())
     state = until(lab, "EARLY", lambda s: s.links[0].error)
     assert mentions(mirrors.describe(state)[0], "EARLY", "LATER", "stream not found")
 
@@ -737,7 +737,7 @@ def test_a_real_mirror_finds_its_origin_in_another_account(owner: str, reader: s
             external = ExternalStream(api="THEIR.API", deliver="copy")
             await client.jetstream().add_stream(name="COPY", mirror=StreamSource("SALES", external=external))
 
-        lab.do(add_mirror())
+        lab.run_coroutine(add_mirror())
         until(lab, "", lambda s: s.streams[s.links[0].copy].messages == 3)
         lab.run(f"js stream rmm SALES 2 -f {users[owner]}")
         state = until(lab, "", lambda s: s.streams[origin].messages == 2 and s.stream_imports)

@@ -97,7 +97,7 @@ def test_real_routes_share_but_leafnodes_prefer_local() -> None:
         await publisher.flush()
 
     with Lab.up(servers=3) as lab:
-        lab.do(go(lab, [("w1", "n1"), ("w2", "n2"), ("w3", "n3")], "n1"))
+        lab.run_coroutine(go(lab, [("w1", "n1"), ("w2", "n2"), ("w3", "n3")], "n1"))
         state = lab.view("queue").state
         check(queue, state)
         group = state.groups["workers"]
@@ -105,7 +105,7 @@ def test_real_routes_share_but_leafnodes_prefer_local() -> None:
         assert group.total == 90 and group.p > 1e-7
         assert queue.table(state).rows[1][-1] == "on n1"
     with Lab.leafnodes() as lab:
-        lab.do(go(lab, [("w1", "hub"), ("w2", "edge1")], "edge1"))
+        lab.run_coroutine(go(lab, [("w1", "hub"), ("w2", "edge1")], "edge1"))
         state = lab.view("queue").state
         check(queue, state)
         assert state.shares == {"workers": {"w1": 0, "w2": 90}}

@@ -509,18 +509,18 @@ def test_a_filter_finds_an_imported_message_under_either_subject(stored: bool) -
 @pytest.mark.live_pictures
 def test_messages_from_and_to_mqtt_clients_are_shown_and_counted() -> None:
     with Lab.start(mqtt=True) as lab:
-        sign, kettle = (lab.do(lab.mqtt.connect(name)) for name in ("sign", "kettle"))
-        lab.do(sign.subscribe("menu/+"))
+        sign, kettle = (lab.run_coroutine(lab.mqtt.connect(name)) for name in ("sign", "kettle"))
+        lab.run_coroutine(sign.subscribe("menu/+"))
         kitchen = lab.run("nats sub 'menu.*' --as kitchen")
         lab.refresh()
         lab.run("nats pub menu.today mint")
-        lab.do(kettle.publish("menu/tomorrow", "sage", qos=1))
+        lab.run_coroutine(kettle.publish("menu/tomorrow", "sage", qos=1))
         kitchen.wait(count=2, timeout=TIMEOUT)
-        lab.do(sign.received(2))
+        lab.run_coroutine(sign.received(2))
         assert reached(lab) == ("menu.tomorrow", [UNKNOWN_PUBLISHER], ["kitchen"])
         lab.refresh()
         state = lab.view("routing").state
         assert select_shown(state).unknown == ["sign"]
         assert (state.received["sign"], state.received["kitchen"]) == (2, 2)
         for client in (sign, kettle):
-            lab.do(client.close())
+            lab.run_coroutine(client.close())

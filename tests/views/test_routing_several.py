@@ -206,7 +206,7 @@ async def _connect_clients(lab: Lab, *rows: tuple[str, str, str]) -> dict[str, A
 @pytest.mark.live_pictures
 def test_a_real_message_through_routes() -> None:
     with Lab.up(servers=3) as lab:
-        clients = lab.do(
+        clients = lab.run_coroutine(
             _connect_clients(
                 lab,
                 ("a", "n1", "orders.>"),
@@ -218,7 +218,7 @@ def test_a_real_message_through_routes() -> None:
         view = lab.view("routing")
 
         def sent() -> list[str]:
-            lab.do(clients["shop"].publish("orders.new", b""))
+            lab.run_coroutine(clients["shop"].publish("orders.new", b""))
             check(routing, view.state)
             return view.state.last.receivers if view.state.last is not None else []
 
@@ -248,7 +248,7 @@ def test_a_real_message_through_routes() -> None:
 @pytest.mark.live_pictures
 def test_a_real_message_through_leafnodes() -> None:
     with Lab.leafnodes(edges=("edge1", "edge2")) as lab:
-        clients = lab.do(
+        clients = lab.run_coroutine(
             _connect_clients(
                 lab, ("a", "hub", "s.>"), ("b", "edge2", "s.*"), ("c", "edge1", "s.t"), ("probe", "edge1", "")
             )
@@ -256,7 +256,7 @@ def test_a_real_message_through_leafnodes() -> None:
         view = lab.view("routing")
 
         def sent() -> list[str]:
-            lab.do(clients["probe"].publish("s.t", b""))
+            lab.run_coroutine(clients["probe"].publish("s.t", b""))
             check(routing, view.state)
             return view.state.last.receivers if view.state.last is not None else []
 

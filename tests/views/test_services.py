@@ -29,16 +29,16 @@ async def handle(request: Request) -> None:
 
 
 def serve(lab: Lab, client: Any, name: str, version: str = "1.0.0", **more: Any) -> Any:
-    service = lab.do(add_service(client, name=name, version=version, **more))
-    lab.do(service.add_endpoint(name="get", subject=f"{name}.get", handler=handle))
+    service = lab.run_coroutine(add_service(client, name=name, version=version, **more))
+    lab.run_coroutine(service.add_endpoint(name="get", subject=f"{name}.get", handler=handle))
     for _ in range(2):
-        lab.do(client.flush())
+        lab.run_coroutine(client.flush())
     return service
 
 
 def ask(lab: Lab, subject: str, *bodies: bytes) -> None:
     for body in bodies:
-        lab.do(lab.do(lab.client("web")).request(subject, body, timeout=TIMEOUT))
+        lab.run_coroutine(lab.run_coroutine(lab.client("web")).request(subject, body, timeout=TIMEOUT))
 
 
 def checked_state(lab: Lab, *of: str) -> Any:
@@ -48,7 +48,7 @@ def checked_state(lab: Lab, *of: str) -> Any:
 
 
 def test_all_errors_are_counted_without_stats_requests(lab: Lab) -> None:
-    ann, called = lab.do(lab.connect("ann")), []
+    ann, called = lab.run_coroutine(lab.connect("ann")), []
     serve(lab, ann, "tea", stats_handler=called.append)
     ask(lab, "tea.get", b"", b"raise", b"no", b"")
     state = checked_state(lab, "tea")
@@ -61,14 +61,16 @@ def test_all_errors_are_counted_without_stats_requests(lab: Lab) -> None:
 
 @pytest.mark.slow
 def test_dead_instance_and_successor_have_separate_rows(lab: Lab) -> None:
-    serve(lab, lab.do(lab.connect("ben")), "soup")
+    serve(lab, lab.run_coroutine(lab.connect("ben")), "soup")
     for _ in range(3):
-        lab.do(lab.do(lab.client("web")).publish("soup.get", b"hang", reply="one.inbox"))
+        lab.run_coroutine(
+            lab.run_coroutine(lab.client("web")).publish("soup.get", b"hang", reply="one.inbox")
+        )
     lab.settle()
     lab.kill_client("ben")
-    again = serve(lab, lab.do(lab.connect("ben")), "soup", "2.0.0")
+    again = serve(lab, lab.run_coroutine(lab.connect("ben")), "soup", "2.0.0")
     ask(lab, "soup.get", b"")
-    lab.do(again.stop())
+    lab.run_coroutine(again.stop())
     rows = services.table(checked_state(lab, "soup.*")).rows
     assert [" ".join(row[1:9]) for row in rows[:-1]] == [
         "ben 1.0.0 died soup.get q 3 0 3",
@@ -77,8 +79,13 @@ def test_dead_instance_and_successor_have_separate_rows(lab: Lab) -> None:
 
 
 def test_a_flood_to_two_queue_groups(lab: Lab, wait_for: Callable[..., float]) -> None:
-    both = [serve(lab, lab.do(lab.connect(group)), "cake", queue_group=group) for group in ("old", "new")]
-    lab.do(lab.do(lab.client("web")).publish_many("cake.get", b"raise", 3000, reply="nobody"))
+    both = [
+        serve(lab, lab.run_coroutine(lab.connect(group)), "cake", queue_group=group)
+        for group in ("old", "new")
+    ]
+    lab.run_coroutine(
+        lab.run_coroutine(lab.client("web")).publish_many("cake.get", b"raise", 3000, reply="nobody")
+    )
     wait_for(lambda: all(service.stats().endpoints[0].num_errors == 3000 for service in both), 60)
     state = checked_state(lab, "cake")
     assert services.table(state).rows[-1][6:9] == ["6000", "6000", "0"]
@@ -87,7 +94,7 @@ def test_a_flood_to_two_queue_groups(lab: Lab, wait_for: Callable[..., float]) -
 
 def test_external_service_is_counted_after_stats_request(go: Bench, wait_for: Callable[..., float]) -> None:
     lab = go.lab
-    client = lab.do(nats.connect(**lab.login, name="far"))
+    client = lab.run_coroutine(nats.connect(**lab.login, name="far"))
     serve(lab, client, "mail", metadata={"token": "hush-hush"})
     ask(lab, "mail.get", b"", b"raise")
     assert mentions(snapshotted(services.describe(checked_state(lab, "mail"))[0]), "mail", 1)
@@ -95,7 +102,7 @@ def test_external_service_is_counted_after_stats_request(go: Bench, wait_for: Ca
     summary = services.describe(checked_state(lab, "mail"))
     assert mentions(summary, "mail", 2, 1)
     assert "hush-hush" not in str(lab.tape.between(0, lab.tape.head))
-    lab.do(client.close())
+    lab.run_coroutine(client.close())
     wait_for(lambda: checked_state(lab, "mail").services["mail"][0].gone == "stopped")
 
     alone = services.start(())  # built from the stats replies alone

@@ -78,14 +78,14 @@ def test_slow_consumer_disconnect_is_recorded_once(
     go: Bench, name: str, wait_for: Callable[..., float]
 ) -> None:
     lab, n1 = go.lab, go.lab.server("n1")
-    camera = lab.do(lab.client("camera"))
+    camera = lab.run_coroutine(lab.client("camera"))
 
     async def stand_still() -> None:
         client = await (lab.connect(name) if name == "own" else nats.connect(**lab.login, name=name))
         await client.subscribe(name)
         await client.flush()
         await client.flush()
-        lab.do(camera.publish_many(name, bytes(10**6), 30))
+        lab.run_coroutine(camera.publish_many(name, bytes(10**6), 30))
         lab.settle()
         lane = checked_state(lab, name).lane(name)
         assert 10**6 < lane.waiting < lane.limit == n1.report("varz")["max_pending"] and not lane.cut
@@ -95,7 +95,7 @@ def test_slow_consumer_disconnect_is_recorded_once(
         check(slow, alone)
         assert alone.lane(name).sent == 30 and not alone.lane(name).limit
 
-        lab.do(camera.publish_many(name, bytes(10**6), 70))
+        lab.run_coroutine(camera.publish_many(name, bytes(10**6), 70))
         wait_for(lambda: checked_state(lab, name).lane(name).cut)
         await client.close()
 

@@ -44,7 +44,7 @@ class Desk:
             body = {"name": name, "subjects": list(subjects), "storage": "file", **config}
             await api.call(f"STREAM.CREATE.{name}", body)
 
-        self.lab.do(call())
+        self.lab.run_coroutine(call())
 
     def consumer(self, name: str, consumer: str, **config: Any) -> None:
         async def call() -> None:
@@ -52,7 +52,7 @@ class Desk:
             body = {"durable_name": consumer, "ack_policy": "explicit", **config}
             await api.call(f"CONSUMER.CREATE.{name}.{consumer}", {"stream_name": name, "config": body})
 
-        self.lab.do(call())
+        self.lab.run_coroutine(call())
 
     def pub(self, subject: str, times: int = 1, headers: str = "", core: bool = False) -> None:
         for _ in range(times):
@@ -84,7 +84,7 @@ class Desk:
             state: dict[str, Any] = (await api.call(f"STREAM.INFO.{name}"))["state"]
             return state
 
-        return self.lab.do(call())
+        return self.lab.run_coroutine(call())
 
     def assert_matches_server(self, name: str = "ORDERS") -> None:
         """Assert that the view's counters equal the server's."""

@@ -46,7 +46,7 @@ def test_a_real_cluster_is_drawn_as_its_servers_report_it(wait_for: Callable[...
     with Lab.up(servers=3) as lab:
         names = list(lab.servers)
         for i in range(6):
-            lab.do(lab.client(f"client{i}"))
+            lab.run_coroutine(lab.client(f"client{i}"))
 
         def agrees() -> bool:
             state = checked_state(lab)
@@ -122,13 +122,13 @@ def test_real_leafnode_counts_only_stores_after_the_cut(wait_for: Callable[..., 
         async def sensor() -> JetStreamContext:
             return (await lab.connect("sensor", servers=[lab.server("edge1").url])).jetstream()
 
-        js = lab.do(sensor())
-        lab.do(js.add_stream(name="EDGE", subjects=["sensors.>"]))
+        js = lab.run_coroutine(sensor())
+        lab.run_coroutine(js.add_stream(name="EDGE", subjects=["sensors.>"]))
         wait_for(lambda: "EDGE" in checked_state(lab).kept.get("edge1", {}))
-        lab.do(js.publish("sensors.a", b"just before"))
+        lab.run_coroutine(js.publish("sensors.a", b"just before"))
         lab.cut("edge1", "hub")
         for i in range(5):
-            lab.do(js.publish("sensors.a", b"%d" % i))
+            lab.run_coroutine(js.publish("sensors.a", b"%d" % i))
 
         def counted() -> bool:
             lab.settle()

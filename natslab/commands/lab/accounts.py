@@ -67,7 +67,7 @@ def ls(context: Context) -> Rows:
 @click.argument("name")
 def rm(context: Context, name: str) -> Text:
     """Remove an account and its users. The account must not have any streams."""
-    context.lab.do(context.lab.fleet.accounts.remove(name))
+    context.lab.run_coroutine(context.lab.fleet.accounts.remove(name))
     return Text(f"The account {name} and its users are removed.", name=name)
 
 
@@ -93,7 +93,7 @@ def export(
     """Export a subject to other accounts. No messages are shared until another account imports it."""
     lab = context.lab
     if rm:
-        lab.do(lab.fleet.accounts.remove_export(account, subject))
+        lab.run_coroutine(lab.fleet.accounts.remove_export(account, subject))
         return Text(f"{account} no longer exports {subject}.")
     if many_responses and not service:
         raise CommandError(
@@ -101,7 +101,7 @@ def export(
         )
     kind: Any = "service" if service else "stream"
     exported = Export(kind, subject, tuple(dict.fromkeys(to)), traced=True, many_responses=many_responses)
-    lab.do(lab.fleet.accounts.add_export(account, exported))
+    lab.run_coroutine(lab.fleet.accounts.add_export(account, exported))
     return Text(f"{account} exports the {_describe_export(exported)}.", **asdict(exported))
 
 
@@ -124,9 +124,9 @@ def import_(
             "You must specify which account to import from.", "Add --from, for example: --from SHOP"
         )
     if rm:
-        lab.do(lab.fleet.accounts.remove_import(account, subject, source))
+        lab.run_coroutine(lab.fleet.accounts.remove_import(account, subject, source))
         return Text(f"{account} no longer imports {subject} from {source}.")
-    imported = lab.do(lab.fleet.accounts.add_import(account, subject, source, prefix, local))
+    imported = lab.run_coroutine(lab.fleet.accounts.add_import(account, subject, source, prefix, local))
     return Text(f"{account} imports the {_describe_import(imported)}.", **asdict(imported))
 
 

@@ -80,7 +80,7 @@ def term(
                 "To terminate a message, `term` also needs the message's sequence number.",
                 f"Usage: %natslab term {server} {consumer} SEQ",
             )
-        return context.lab.do(
+        return context.lab.run_coroutine(
             context.session.bind(None, term_message(context, server, consumer, seq, reason))
         )
     if reason:
@@ -112,7 +112,7 @@ def freeze(context: Context, server: str | None, for_: float | None, force: bool
     consequence = _describe_consequence(target, "in 3 to 11 s")
     if for_ is None:
         return _fault_result(target, f"is frozen.{consequence} Resume it: %natslab thaw")
-    context.lab.do(_schedule_thaw(context.lab.fleet, target.name, for_))
+    context.lab.run_coroutine(_schedule_thaw(context.lab.fleet, target.name, for_))
     return _fault_result(target, f"is frozen for {for_:g} s.{consequence}", append_name=False)
 
 
@@ -154,7 +154,7 @@ def restart(context: Context, server: str | None) -> Text:
         program.restart()
         return programs.report(program, programs.describe_ready(program, "is ready again."))
     if start:
-        context.lab.do(start())
+        context.lab.run_coroutine(start())
         return Text(f"{server} is running again.", client=server, state="up")
     target = pick_server(server, ("down",))
     target.server.restart()
@@ -187,7 +187,7 @@ def reload(context: Context, server: str | None) -> Text:
         mark_varying("elected server", f"{target.phrase} reloaded the configuration."), server=target.name
     )
     lab = context.lab
-    result.notes += config_check.as_notes(lab.do(lab.fleet.server(target.name).config_warnings()))
+    result.notes += config_check.as_notes(lab.run_coroutine(lab.fleet.server(target.name).config_warnings()))
     return result
 
 

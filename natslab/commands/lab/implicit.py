@@ -31,7 +31,7 @@ def start_first_lab(session: Session, path: str) -> bool:
         return False
     lab = Lab.up()
     session.is_lab_implicit = True
-    lab.do(own_context.write_context(lab))
+    lab.run_coroutine(own_context.write_context(lab))
     return True
 
 

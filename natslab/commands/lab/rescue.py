@@ -29,7 +29,7 @@ def rescue(context: Context, force: bool) -> Text:
         f"This would permanently remove {join_names(dead)}, along with any data stored only there.",
         "%natslab rescue -f",
     )
-    lab.do(meta_group.rescue(lab.fleet))
+    lab.run_coroutine(meta_group.rescue(lab.fleet))
     result = Text(
         f"The meta group continues with {join_names(survivors)}, without {join_names(dead)}.", removed=dead
     )

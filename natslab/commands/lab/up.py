@@ -298,7 +298,7 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     """
     if lab is not previous:
         lab.mark("run", context.text)
-        lab.do(own_context.write_context(lab))
+        lab.run_coroutine(own_context.write_context(lab))
     already = "already " if lab is previous else ""
     result = Text(f"The lab is {already}up: {join_names(lab.servers)}.", **_lab_json(lab))
     if lab is not previous:

@@ -53,7 +53,7 @@ def ls(context: Context) -> Rows:
 @click.argument("name")
 def rm(context: Context, name: str) -> Text:
     """Remove a user and close its connections."""
-    context.lab.do(context.lab.fleet.accounts.remove_user(name))
+    context.lab.run_coroutine(context.lab.fleet.accounts.remove_user(name))
     return Text(f"The user {name} is removed.", name=name)
 
 

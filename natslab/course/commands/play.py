@@ -91,7 +91,7 @@ def add(context: Context) -> Text:
             f"The shop has no room for more than {len(crew.receivers)} receivers.",
             "To bring a dead one back, run: %natslab restart NAME",
         )
-    crew.lab.do(crew.start(name))
+    crew.lab.run_coroutine(crew.start(name))
     return Text(f"{name} is running.", client=name)
 
 
@@ -115,7 +115,7 @@ def edit(context: Context, name: str, subject: str | None, time: float | None, g
         settings.queue = GROUP if group else ""
         changes.append(f"{name} subscribes {'in' if group else 'outside'} the queue group.")
     if subject is not None or group is not None:
-        crew.lab.do(crew.resubscribe(name))
+        crew.lab.run_coroutine(crew.resubscribe(name))
     return Text(" ".join(changes), client=name)
 
 
@@ -151,12 +151,12 @@ def team(context: Context, name: str, read: str | None, ack: str | None, size: i
     # A worker that cannot start again stays a member, so that the sale has it.
     for member in members:
         if member in running and member not in wanted:
-            crew.lab.do(crew.remove(member))
+            crew.lab.run_coroutine(crew.remove(member))
         elif member in running and source:
-            crew.lab.do(crew.disconnect(member))
+            crew.lab.run_coroutine(crew.disconnect(member))
     for member in wanted:
         if source or member not in running:
-            crew.lab.do(crew.start(member))
+            crew.lab.run_coroutine(crew.start(member))
     worker = crew.settings[members[0]]
     origin = f"the consumer {worker.consumer}, with --ack {worker.ack}" if worker.consumer else "orders.new"
     return Text(f"{', '.join(wanted)} now read{'s' * (len(wanted) == 1)} from {origin}.")
@@ -178,7 +178,7 @@ def _parse_source(crew: Crew, text: str) -> tuple[str, str]:
 
     check_name(stream, "stream")
     check_name(consumer, "consumer")
-    crew.lab.do(check_consumer())
+    crew.lab.run_coroutine(check_consumer())
     return stream, consumer
 
 
@@ -187,7 +187,7 @@ def _parse_source(crew: Crew, text: str) -> tuple[str, str]:
 def disconnect(context: Context, name: str) -> Text:
     """Close the connection of a subscriber or a packer, without finishing its work."""
     crew = _require_crew(context, name)
-    crew.lab.do(crew.disconnect(name))
+    crew.lab.run_coroutine(crew.disconnect(name))
     return Text(f"{name} is disconnected. Connect it again: %natslab shop connect {name}", client=name)
 
 
@@ -197,7 +197,7 @@ def connect(context: Context, name: str) -> Text:
     """Connect a subscriber or a packer again, unless it is running."""
     crew = _require_crew(context, name)
     if not crew.is_alive(name):
-        crew.lab.do(crew.start(name))
+        crew.lab.run_coroutine(crew.start(name))
     return Text(f"{name} is connected.", client=name)
 
 

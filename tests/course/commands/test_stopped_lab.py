@@ -15,7 +15,7 @@ SETUP = """%natslab up
 import natslab
 lab = natslab.current()
 view, server = lab.view("routing"), lab.server("n1")
-client = lab.do(lab.client("you"))
+client = lab.run_coroutine(lab.client("you"))
 job = %nats sub news
 jobs = [job]"""
 DOWN = "%natslab down"

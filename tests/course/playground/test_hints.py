@@ -25,7 +25,7 @@ def reach(playground, index):
 def kill_while_packing(playground, witness):
     """Kill and restart packer-1 during an order that it has taken from now on; return that order."""
     for _ in range(10):
-        playground.lab.do(playground.lab.hub.sync())  # it may be between an ack and its work
+        playground.lab.run_coroutine(playground.lab.hub.sync())  # it may be between an ack and its work
         earlier = set(witness.in_hand)
         [number] = wait(
             playground,

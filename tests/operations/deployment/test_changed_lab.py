@@ -21,7 +21,9 @@ def test_a_server_without_jetstream_forwards_requests_after_a_reload(write, tmp_
         lab.configure("accounts { BANK { jetstream: enabled, users: [{user: till, password: sesame}] } }")
         login = f"--server 127.0.0.1:{lab.fleet.servers['c'].port} --user till --password sesame"
         lab.run(f"stream add LOANS --subjects loans --defaults {login}")
-        streams = {(s.account, s.name) for name in "ab" for s in lab.do(lab.fleet.query_streams(name))}
+        streams = {
+            (s.account, s.name) for name in "ab" for s in lab.run_coroutine(lab.fleet.query_streams(name))
+        }
         assert streams == {("SHOP", "ORDERS"), ("BANK", "LOANS")}
         exported = lab.run(f"natslab generate conf '{tmp_path / 'out'}'")
         assert not any("$JS.API" in path.read_text("utf-8") for path in exported.files)

@@ -89,7 +89,7 @@ def shape(lab: Lab) -> dict[str, Any]:
     """Return a lab's links, and the limits, accounts and permissions that each of its servers reports."""
     servers = {}
     for name, server in lab.fleet.servers.items():
-        varz = lab.do(lab.fleet.query(name, "varz"))
+        varz = lab.run_coroutine(lab.fleet.query(name, "varz"))
         limits = varz["jetstream"]["config"]
         accounts = {
             account: {
@@ -392,7 +392,9 @@ def test_helm_refuses_servers_that_differ(tmp_path: Path) -> None:
 def jetstream_configs(lab: Lab) -> dict[Any, Any]:
     """Return the configuration of every stream and durable consumer in all accounts, without pauses."""
     configs = {}
-    report = lab.do(lab.fleet.query("n1", "jsz", accounts=True, streams=True, consumer=True, config=True))
+    report = lab.run_coroutine(
+        lab.fleet.query("n1", "jsz", accounts=True, streams=True, consumer=True, config=True)
+    )
     for account in report["account_details"]:
         for stream in account.get("stream_detail") or []:
             configs[account["name"], stream["name"]] = stream["config"]

@@ -65,8 +65,8 @@ def no_meta_leader(lab):
     leader = lab.leader()
     for follower in lab.followers():
         lab.hold(leader, follower)
-    system = lab.do(lab.fleet.system_client(leader))
-    lab.do(system.publish("$JS.API.META.LEADER.STEPDOWN", reply="nobody"))  # faster than a timeout
+    system = lab.run_coroutine(lab.fleet.system_client(leader))
+    lab.run_coroutine(system.publish("$JS.API.META.LEADER.STEPDOWN", reply="nobody"))  # faster than a timeout
     yield
     lab.heal()
 
@@ -116,7 +116,7 @@ def redelivered(lab):
                 done += again
         await sub.unsubscribe()
 
-    yield lambda: lab.do(twice())
+    yield lambda: lab.run_coroutine(twice())
 
 
 def slow_consumer(lab):
