@@ -56,7 +56,7 @@ class Attached(Recording):
     Examples
     --------
     >>> with natslab.attach("nats://127.0.0.1:4222", creds="viewer.creds") as shop:
-    ...     for finding in shop.look().findings:
+    ...     for finding in shop.refresh().findings:
     ...         print(finding.name, finding.sentence)
     """
 

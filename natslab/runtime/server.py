@@ -142,7 +142,7 @@ class LabServer:
         self._lab.run_coroutine(self._server.reload(text))
         for warning in self._lab._fit_tracing():
             warn(warning)
-        self._lab.look()  # a new mapping must be on the tape before the next message
+        self._lab.refresh()  # a new mapping must be on the tape before the next message
 
     def rotate(self, certificate: str, key: str | None = None) -> None:
         """Make the server present `certificate`, a name in `lab.certificates`, to new connections.

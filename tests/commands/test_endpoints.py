@@ -63,10 +63,10 @@ def test_routing_view_does_not_show_mqtt_as_missed(snapshot) -> None:
     lab = Lab.up(mqtt=True)
     sign = lab.run_coroutine(lab.mqtt.connect("sign"))
     lab.run_coroutine(sign.subscribe("menu"))
-    lab.look()
+    lab.refresh()
     go("pub menu mint")
     assert lab.run_coroutine(sign.received(1))
-    lab.look()
+    lab.refresh()
     picture = repr(go("%natslab picture routing"))
     assert stable(picture) == snapshot
     assert "\nsign " in picture

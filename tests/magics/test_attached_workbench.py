@@ -44,9 +44,9 @@ def test_external_views_have_the_badge_and_read_only_actions():
 def test_sample_action_is_in_a_menu_not_a_button(shop):
     run(troubles.never_answered(shop))
     viewer = shop.attach()
-    assert "sample" not in until(lambda: viewer.look().findings)[0].line
+    assert "sample" not in until(lambda: viewer.refresh().findings)[0].line
     attached = shop.attach("app")
-    until(lambda: attached.look().findings)
+    until(lambda: attached.refresh().findings)
     (chip,) = [mark for mark in attached.view("overview").scene().marks if mark.actions]
     assert chip.actions[0].line == "natslab sample -f" and "button" not in chip.classes
 
@@ -64,7 +64,7 @@ def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
     run(many())
     run(troubles.full(shop))
     there = shop.attach()
-    until(lambda: there.look().troubles)
+    until(lambda: there.refresh().troubles)
     run(there.survey.stop())
     asked, panel = there.survey.cost.requests, opened(hub)
     state = panel.wait("state")

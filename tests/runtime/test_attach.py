@@ -22,8 +22,8 @@ pytestmark = pytest.mark.slow
 def test_attach_uses_only_the_expected_subjects(tmp_path):
     with Foreign(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
         with shop.attach("app", "admin") as there:
-            before = there.look().cost.requests
-            assert there.look().cost.requests - before == 7  # twice a minute
+            before = there.refresh().cost.requests
+            assert there.refresh().cost.requests - before == 7  # twice a minute
         sent = re.findall(r"cid:(\d+) .*<<- \[H?(PUB|SUB) (\S+)", shop.log())
         assert len({cid for cid, _, _ in sent}) == 2
         for cid in {cid for cid, _, _ in sent}:
@@ -106,7 +106,7 @@ def test_unusable_credentials_and_subjects_are_explained(shop, snapshot):
 @pytest.mark.parametrize("system", ["watcher", None])
 def test_disabled_jetstream_is_reported_as_a_gap(tmp_path, system, snapshot):
     with Foreign(tmp_path, jetstream=False) as shop:
-        seen = shop.attach(system=system).look()
+        seen = shop.attach(system=system).refresh()
         assert seen.complete and mentions(seen.gaps[0], "JetStream")
         assert seen.gaps == snapshot
 
@@ -115,17 +115,17 @@ def test_monitoring_recovers_after_a_disconnect(shop, snapshot):
     there = shop.attach()
     shop.kill("e1")
     until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
-    assert there.look().gaps == snapshot
+    assert there.refresh().gaps == snapshot
     assert go("natslab doctor").exit_status == 1
     shop.start("e1")
-    until(lambda: there.look().complete)
-    assert not there.look().findings
+    until(lambda: there.refresh().complete)
+    assert not there.refresh().findings
     assert there.view("overview").describe() == snapshot
 
 
 def test_a_saved_tape_has_the_verdict_and_no_secret(shop, tmp_path):
     run(troubles.full(shop))
-    shop.attach().look()
+    shop.attach().refresh()
     go(f"natslab save {tmp_path / 'tape'}")
     assert PASSWORD not in (tmp_path / "tape").read_text()
     assert natslab.open(tmp_path / "tape").view("overview").state.findings[0].name == "EXPORTS"

@@ -37,7 +37,7 @@ def own_folder(tmp_path, monkeypatch):
 def attached_accounts(url, **flags):
     with natslab.attach(url, **flags) as there:
         go("stream ls")
-        seen = there.look()
+        seen = there.refresh()
         assert seen.complete and "streams" in seen.counts
         assert PASSWORD not in repr(there.events) + repr(go("natslab status"))
         return [account for account, _ in seen.logins]
@@ -99,7 +99,7 @@ def test_attach_with_a_jetstream_domain():
         go("--js-domain edge1 stream add FAR --subjects far --max-msgs 1 --discard new --defaults")
         go("pub far x -J --on edge1")
         with natslab.attach(lab.url, js_domain="edge1") as there:
-            (found,) = there.look().findings
+            (found,) = there.refresh().findings
             assert go(found.line).state.messages == 1
 
 
@@ -110,15 +110,15 @@ def test_revoked_credentials_are_not_retried_forever(shop, snapshot):
     conf.write_text(conf.read_text().replace(PASSWORD, "another"))
     shop.start("e1")
     until(lambda: there.survey.observers[0].client.is_closed)
-    assert there.look().gaps == snapshot
+    assert there.refresh().gaps == snapshot
 
 
 def test_attach_fails_over_from_a_lame_duck_server(tmp_path):
     with Foreign(tmp_path, 2, conf="lame_duck_grace_period: 1ms", jetstream=False) as shop:
         there = natslab.attach(",".join(shop.url("watcher", name) for name in shop.ports))
-        until(lambda: len(there.look().servers) == 2)
+        until(lambda: len(there.refresh().servers) == 2)
         shop.processes["e1"].send_signal(signal.SIGUSR2)
-        seen = until(lambda: (seen := there.look()).complete and not seen.servers[0].up and seen)
+        seen = until(lambda: (seen := there.refresh()).complete and not seen.servers[0].up and seen)
         assert [node.up for node in seen.servers] == [False, True] and not seen.findings
 
 

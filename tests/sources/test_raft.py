@@ -508,7 +508,7 @@ def test_supercluster_meta_group_messages_are_recorded_once() -> None:
 
 def test_three_server_lab_records_raft_events() -> None:
     with Lab.up(servers=3) as lab:
-        lab.look()
+        lab.refresh()
         events = lab.tape.between(0, lab.tape.head)
         assert any(isinstance(e, Leader) and e.group == "_meta_" for e in events)
         assert any(isinstance(e, Raft) and e.group == "_meta_" for e in events)
@@ -518,6 +518,6 @@ def test_three_server_lab_records_raft_events() -> None:
 
 def test_single_server_lab_records_no_raft_events() -> None:
     with Lab.up() as lab:
-        lab.look()
+        lab.refresh()
         events = lab.tape.between(0, lab.tape.head)
         assert not any(isinstance(e, Snap) and e.what in ("group", "raft") for e in events)

@@ -66,7 +66,7 @@ def test_views_match_the_servers_counters(shop, logins, tmp_path, snapshot):
     js = run(populate_jetstream(shop))
     until(lambda: run(js.stream_info("COPY")).state.last_seq == 25)
     there = shop.attach(*logins)
-    there.look()
+    there.refresh()
     assert list(rows(there, "stream"))[1] == "FULL"
     orders = rows(there, "stream", "ORD*")
     assert mentions(orders["ORDERS"], 6, 25) and "100 %" in orders["max_msgs"] and "billing" in orders
@@ -98,12 +98,12 @@ def test_only_changes_are_emitted_and_not_caught_up_consumers(shop):
         run(js.publish(name, b""))
         run(read(js, name, "c", 1, 1))
     there = shop.attach()
-    there.look()
+    there.refresh()
     before = there.tape.head
     run(js.publish("BUSY", b""))
     run(read(js, "BUSY", "c", 1, 1))
     run(js.delete_stream("OLD"))
-    there.look()
+    there.refresh()
     told = [e.data["name"] for e in there.events[before:] if getattr(e, "what", "") in (STREAM, CONSUMER)]
     assert sorted(told) == ["SHOP.BUSY", "SHOP.OLD", "SHOP.OLD.c"]
     assert "ack floor 2" in rows(there, "acks", "BUSY")["c"]
@@ -121,7 +121,7 @@ def test_equal_names_in_two_accounts_stay_apart(tmp_path):
             for _ in range(count):
                 run(js.publish("ORDERS", b""))
         there = shop.attach()
-        there.look()
+        there.refresh()
         assert mentions(there.view("stream", "ORDERS").describe(), 2, 3)
         assert mentions(there.view("stream", "PAY.ORDERS").describe(), "ORDERS", 2)
         assert sorted(there.view("stream").state.streams) == ["PAY.ORDERS", "SHOP.ORDERS"]
@@ -149,7 +149,7 @@ def test_mirror_finds_a_same_named_origin_in_another_domain(tmp_path_factory, sn
         )
         there = hub.attach()
         view = there.view("stream")
-        until(lambda: there.look() and [s.last_seq for s in view.state.streams.values()] == [1, 1])
+        until(lambda: there.refresh() and [s.last_seq for s in view.state.streams.values()] == [1, 1])
         assert rows(there, "mirrors") == snapshot
         assert sorted(there.view("stream").state.streams) == ["SHOP.edge.ORDERS", "SHOP.hub.ORDERS"]
 
@@ -161,7 +161,7 @@ def test_many_long_names_stay_legible(shop):
     for n in range(120):
         run(js.add_consumer(name, durable_name=f"{name}{n}", max_deliver=3))
     there = shop.attach()
-    there.look()
+    there.refresh()
     for view in ("stream", "acks", "deadletters"):
         assert mentions(rows(there, view, name)["all"], 20)
 
@@ -169,10 +169,10 @@ def test_many_long_names_stay_legible(shop):
 def test_views_keep_the_last_state_when_disconnected(shop, snapshot):
     run(populate_jetstream(shop))
     there = shop.attach()
-    there.look()
+    there.refresh()
     shop.kill("e1")
     until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
-    assert not there.look().complete
+    assert not there.refresh().complete
     assert (
         mentions(rows(there, "stream")["ORDERS"], 6, 25) and "ack floor 8" in rows(there, "acks")["billing"]
     )
@@ -196,9 +196,9 @@ def test_views_show_a_killed_cluster_member(tmp_path, snapshot):
 
         leader = until(made).cluster.leader
         there = shop.attach()
-        until(lambda: there.look() and mentions(rows(there, "raft").get("SAFE"), leader, "3 of 3"))
-        assert not there.look().findings and mentions(there.view("raft").describe(), "3 groups")
+        until(lambda: there.refresh() and mentions(rows(there, "raft").get("SAFE"), leader, "3 of 3"))
+        assert not there.refresh().findings and mentions(there.view("raft").describe(), "3 groups")
         shop.kill("e3")
-        until(lambda: there.look() and mentions(rows(there, "raft")["SAFE"], "e3", "2 of 3"), 60, 1)
+        until(lambda: there.refresh() and mentions(rows(there, "raft")["SAFE"], "e3", "2 of 3"), 60, 1)
         assert mentions(rows(there, "stream")["LONE"], 1)
         assert rows(there, "acks")["lone"] == snapshot

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 
 def test_benchmark_appears_in_the_latency_and_servers_views(shop):
     there = shop.attach("app")
-    there.look()
+    there.refresh()
     go("bench pub a --msgs 500 -f")
     state = there.view("servers").state
     first, *_, last = state.series["e1"]

@@ -79,9 +79,9 @@ def test_views_show_the_counters_of_all_clients(shop, logins):
     for _ in range(2):
         client(shop, "billing", "orders.new", queue="billers")
     send(web, "orders.new", 30)
-    there.look()
+    there.refresh()
     send(web, "orders.paid", 12)
-    there.look()
+    there.refresh()
     routing = there.view("routing")
     assert totals(routing).items() >= {"orders.>": 42, "orders.new": 30, "web": 42}.items()
     traffic = routing.state.traffic
@@ -95,7 +95,7 @@ def test_views_show_the_counters_of_all_clients(shop, logins):
 
     run(audit.close())
     run(client(shop, "cron").close())
-    until(lambda: there.look() and len(events_of(there, Conn)) >= 7)
+    until(lambda: there.refresh() and len(events_of(there, Conn)) >= 7)
     assert sorted(e.client for e in events_of(there, Conn) if e.state == "closed") == ["audit", "cron"]
     assert "orders.>" not in totals(routing)
     assert "Violation" not in shop.log()
@@ -112,7 +112,7 @@ def test_services_and_requests_views_count_replies(shop, snapshot):
 
     run(serve())
     there = shop.attach()
-    there.look()
+    there.refresh()
     assert [[row[1], row[6]] for row in there.view("services").table().rows[:-1]] == [["pricer", "3"]]
     assert list(totals(there.view("requests")).values()) == [3, 3, 1, 1]
     assert list(totals(there.view("requests")))[1::2] == ["pricer", "legacy"]
@@ -126,12 +126,12 @@ def test_slow_consumer_is_reported_once(shop):
     with socket.create_connection(("127.0.0.1", shop.ports["e1"])) as deaf:
         login = json.dumps({"user": "app", "pass": PASSWORD, "name": "deaf"})
         deaf.sendall(f"CONNECT {login}\r\nSUB ticks word\r\n".encode())
-        until(lambda: there.look() and events_of(there, Sub))
+        until(lambda: there.refresh() and events_of(there, Sub))
         until(lambda: send(web, "ticks", 10, bytes(500_000)) or "Slow Consumer" in shop.log())
-        until(lambda: there.look() and "slow" in [getattr(e, "what", "") for e in there.events])
+        until(lambda: there.refresh() and "slow" in [getattr(e, "what", "") for e in there.events])
         assert mentions(there.view("slow").describe(), "deaf")
     head = there.tape.head
-    there.look()
+    there.refresh()
     assert "slow" not in [getattr(e, "what", "") for e in there.tape.between(head, there.tape.head)]
     check_all_views(there)
 
@@ -139,7 +139,7 @@ def test_slow_consumer_is_reported_once(shop):
 def test_subscriptions_beyond_the_limit_are_only_counted(shop):
     client(shop, "hoarder", *(f"item.{n}" for n in range(clients.MAX_SUBS_PER_CLIENT + 7)))
     there = shop.attach()
-    there.look()
+    there.refresh()
     assert len(events_of(there, Sub)) == clients.MAX_SUBS_PER_CLIENT
     assert re.search(r">[^<]*subscriptions[^<\d]*\b7 ", there.view("routing").svg())
     check_all_views(there)
@@ -151,7 +151,7 @@ def test_views_follow_traces_in_a_cluster_that_loses_a_server(shop, tmp_path, sn
     client(shop, "far", "orders.new", on="e3")
     there = shop.attach("app", traces="ops.trace")
     routing, topology = there.view("routing"), there.view("topology")
-    until(lambda: there.look() and len(topology.state.wires) == 3)
+    until(lambda: there.refresh() and len(topology.state.wires) == 3)
     until(lambda: go("nats trace orders.new") and routing.state.reached("orders.new") == ["audit", "far"])
     assert routing.state.last.dry and not audit.stats["in_msgs"]
 
@@ -172,7 +172,7 @@ def test_views_follow_traces_in_a_cluster_that_loses_a_server(shop, tmp_path, sn
         )
     )
     assert there.view("journey").describe() == snapshot
-    assert [node.name for node in there.look().servers if not node.up] == ["e3"]
+    assert [node.name for node in there.refresh().servers if not node.up] == ["e3"]
     assert mentions(topology.describe(), "e3")
     assert topology.state.connected == {"e1": ["web"], "e2": ["audit"], "e3": []}
     assert list(topology.state.wires) == ["e1>e2"]
@@ -185,7 +185,7 @@ def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
         traces, "GATHER_TIME", 1.5
     )  # the flood has to begin within the first message's sample
     web, there = client(shop, "web"), shop.attach("app", traces="ops.trace")
-    there.look()
+    there.refresh()
     stats = there.survey.account.client.stats
     before = stats["in_msgs"]
     send(web, "ops.trace", 1, b"\xff no report")

@@ -23,7 +23,7 @@ from tests.views.pictures import check, snapshotted
 @pytest.mark.live_pictures
 def test_history_loads_on_demand_and_survives_restart(wait_for: Any) -> None:
     with Lab.up() as lab:
-        lab.look()
+        lab.refresh()
         go("bench pub a --msgs 5000")
         assert not [event for event in lab.tape.between(0, lab.tape.head) if event.source == "load"]
         view = lab.view("servers")

@@ -50,7 +50,7 @@ class Shop:
     --------
     >>> shop = Shop()
     >>> with natslab.attach(shop.url("viewer")) as attached:
-    ...     findings = attached.look().findings
+    ...     findings = attached.refresh().findings
     >>> shop.close()
     """
 

@@ -18,7 +18,7 @@ def expect(attached, *expected):
 
     def agrees():
         latest.clear()
-        latest.update((finding.rule, finding.name, finding.level) for finding in attached.look().findings)
+        latest.update((finding.rule, finding.name, finding.level) for finding in attached.refresh().findings)
         return attached.survey.latest.observed_for > 1.2 and latest == set(expected)
 
     with contextlib.suppress(AssertionError):

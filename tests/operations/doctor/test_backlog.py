@@ -91,7 +91,9 @@ def test_ignored_flow_control_is_reported_as_not_delivering(deployment):
         while b"FlowControl" not in (data := client.recv(1 << 22)) and b"$JS.FC" not in data:
             pass
         attached = deployment.attach()
-        until(lambda: "not delivering" in {finding.rule for finding in attached.look().troubles}, pause=0.3)
+        until(
+            lambda: "not delivering" in {finding.rule for finding in attached.refresh().troubles}, pause=0.3
+        )
 
 
 def test_jobs_evicted_by_a_per_subject_limit_are_reported(deployment):
@@ -118,7 +120,7 @@ def test_pulling_from_a_deleted_consumer_is_a_problem(deployment):
     run(pull())
     until(
         lambda: (
-            [(finding.rule, finding.name) for finding in attached.look().troubles]
+            [(finding.rule, finding.name) for finding in attached.refresh().troubles]
             == [("no consumer", "JOBS")]
         )
     )
@@ -145,4 +147,4 @@ def test_retries_that_fill_max_ack_pending_are_reported(deployment):
     run(add_worker(deployment, "MAIL", "long-job", ignore, max_ack_pending=5))
     attached = deployment.attach()
     expected = {("blocked", "mailer", "trouble"), ("blocked", "long-job", "note")}
-    until(lambda: {(f.rule, f.name, f.level) for f in attached.look().findings} == expected, pause=0.2)
+    until(lambda: {(f.rule, f.name, f.level) for f in attached.refresh().findings} == expected, pause=0.2)

@@ -54,15 +54,17 @@ def test_reconnecting_mqtt_client_is_reported(deployment):
         with deployment.socket(listener="mqtt") as device:
             device.sendall(bytes([0x10, len(packet)]) + packet)
             assert device.recv(4) == b"\x20\x02\x00\x00"
-        until(lambda count=count: attached.look() and len(attached.survey.latest.closed) == count)
-    assert ("reconnects", "fridge") in {(finding.rule, finding.name) for finding in attached.look().troubles}
+        until(lambda count=count: attached.refresh() and len(attached.survey.latest.closed) == count)
+    assert ("reconnects", "fridge") in {
+        (finding.rule, finding.name) for finding in attached.refresh().troubles
+    }
 
 
 def test_slow_consumers_are_counted_without_a_system_account(deployment):
     deployment.start(conf='write_deadline: "100ms"', accounts=False, jetstream=None)
     attached = deployment.attach("", None)
-    assert any("closed connections" in phrase for phrase in attached.look().unchecked)
-    assert not any("closed connections" in phrase for phrase in attached.look().checked)
+    assert any("closed connections" in phrase for phrase in attached.refresh().unchecked)
+    assert not any("closed connections" in phrase for phrase in attached.refresh().checked)
     feed = run(deployment.connect(user=""))
     with deployment.socket() as deaf:
         deaf.sendall(b'CONNECT {"verbose": false}\r\nSUB ticks 1\r\n')
@@ -108,7 +110,7 @@ def test_short_lived_publisher_is_only_a_note(deployment):
         run(script.publish("metrics"))
         for client in (script, crasher):
             run(client.close())
-        until(lambda count=count: attached.look() and len(attached.survey.latest.closed) == 2 * count)
+        until(lambda count=count: attached.refresh() and len(attached.survey.latest.closed) == 2 * count)
     expect(attached, ("reconnects", "script", "note"), ("reconnects", "crasher", "trouble"))
 
 

@@ -26,7 +26,7 @@ def test_denied_request_subjects_are_listed_as_gaps(deployment):
     run(js.add_stream(name="ORDERS"))
     run(js.add_consumer("ORDERS", durable_name="billing"))
     attached = deployment.attach("ann", system=None)
-    assert mentions(" ".join(attached.look().gaps), *denied)
+    assert mentions(" ".join(attached.refresh().gaps), *denied)
     assert attached.survey.latest.consumers_hidden and not attached.survey.latest.consumers
     with pytest.raises(ClientError):
         attached.sample("orders.>", seconds=0.1, force=True)
@@ -60,7 +60,7 @@ def test_partially_read_account_is_reported_as_a_gap(deployment, monkeypatch, sn
         js = run(add_stream(deployment, name, 2))
         run(js.add_consumer(name, durable_name="rare", filter_subject=f"{name.lower()}.rare"))
     attached = deployment.attach(system=None)
-    assert sorted(attached.look().gaps) == snapshot
+    assert sorted(attached.refresh().gaps) == snapshot
     counts = attached.survey.latest.subject_counts
     assert [entry.get("state.subjects") for _, entry in sorted(counts.items())] == [
         {"a.new": 2},
@@ -72,19 +72,19 @@ def test_unread_connections_leave_the_health_unknown(deployment, monkeypatch):
     deployment.start()
     run(deployment.connect())
     attached = deployment.attach()
-    assert attached.look().is_conclusive
+    assert attached.refresh().is_conclusive
     monkeypatch.setattr(connections, "MAX_CONNECTIONS", 1)
-    assert not attached.look().is_conclusive
+    assert not attached.refresh().is_conclusive
 
 
 def test_servers_that_list_no_connections_leave_the_health_unknown(deployment):
     for name, other in (("e1", "e2"), ("e2", "e1")):
         deployment.start(name, deployment.cluster(name, other), jetstream=None)
     attached = deployment.attach(system=None)
-    until(lambda: len(attached.look().servers) == 2 and attached.look().is_conclusive)
+    until(lambda: len(attached.refresh().servers) == 2 and attached.refresh().is_conclusive)
     deployment.kill("e2")
-    until(lambda: "reported connections" in " ".join(attached.look().gaps))
-    assert not attached.look().is_conclusive
+    until(lambda: "reported connections" in " ".join(attached.refresh().gaps))
+    assert not attached.refresh().is_conclusive
 
 
 def test_invalid_service_stats_reply_is_ignored(deployment):
@@ -95,18 +95,18 @@ def test_invalid_service_stats_reply_is_ignored(deployment):
     deployment.start()
     run(run(deployment.connect()).subscribe("$SRV.STATS", cb=answer))
     attached = deployment.attach()
-    until(lambda: attached.look() and list(attached.survey.latest.services) == ["7"])
+    until(lambda: attached.refresh() and list(attached.survey.latest.services) == ["7"])
 
 
 def test_stopped_server_is_shown_as_down_then_forgotten(deployment, monkeypatch):
     for name, other in (("e1", "e2"), ("e2", "e1")):
         deployment.start(name, deployment.cluster(name, other), jetstream=None)
     attached = deployment.attach()
-    until(lambda: len(attached.look().servers) == 2)
+    until(lambda: len(attached.refresh().servers) == 2)
     deployment.kill("e2")
-    until(lambda: [server.up for server in attached.look().servers] == [True, False])
+    until(lambda: [server.up for server in attached.refresh().servers] == [True, False])
     monkeypatch.setattr(connections, "RETENTION", 0)
-    until(lambda: [server.name for server in attached.look().servers] == ["e1"])
+    until(lambda: [server.name for server in attached.refresh().servers] == ["e1"])
 
 
 def test_no_sample_is_taken_with_only_the_system_account(deployment):

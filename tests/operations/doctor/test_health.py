@@ -63,7 +63,7 @@ def test_stream_that_was_not_recovered_is_reported(deployment):
 def test_health_is_not_checked_without_the_permission(deployment, monkeypatch):
     monkeypatch.setattr(kit, "WATCHER", kit.WATCHER.replace("*.HEALTHZ", "none.HEALTHZ"))
     deployment.start()
-    overview = deployment.attach().look()
+    overview = deployment.attach().refresh()
     assert mentions(" ".join(overview.unchecked), "HEALTHZ") and overview.complete
     assert "health" not in " ".join(overview.checked) and "Violation" not in deployment.log()
 
@@ -72,14 +72,14 @@ def test_health_details_do_not_close_a_leafnode_link(deployment):
     deployment.start("hub", "max_payload: 32KB\n" + deployment.hub("hub"), jetstream="domain: hub")
     deployment.start("edge", deployment.leaf("hub"), jetstream="domain: edge")
     attached = deployment.attach(on="hub")
-    until(lambda: attached.look() and len(attached.survey.latest.health) == 2)
+    until(lambda: attached.refresh() and len(attached.survey.latest.health) == 2)
     break_store(deployment, "UPLOADS", "edge")
     expect(attached, ("cannot write", "UPLOADS", "trouble"))
     shutil.rmtree(streams_folder(deployment, "edge") / "UPLOADS")
     for _ in range(600):  # each fails the check with an incompressible name, and JSZ counts none
         (streams_folder(deployment, "edge") / secrets.token_hex(100)).mkdir()
     expect(attached, ("unhealthy", "edge", "trouble"))
-    assert mentions(" ".join(attached.look().gaps), "edge", "HEALTHZ")
+    assert mentions(" ".join(attached.refresh().gaps), "edge", "HEALTHZ")
     assert "Leafnode connection closed" not in deployment.log("hub")
     (finding,) = expect(deployment.attach(on="edge"), ("unhealthy", "edge", "trouble"))
     assert mentions(finding.evidence.text(), 600)
@@ -91,7 +91,7 @@ def test_third_restart_is_reported(deployment):
         deployment.start(name, deployment.cluster(name, other), jetstream=None)
     attached = deployment.attach()
     for restarts in (0, 1, 2):
-        until(lambda: attached.look() and "e2" in attached.survey.latest.varz)
+        until(lambda: attached.refresh() and "e2" in attached.survey.latest.varz)
         assert len(attached.survey.latest.restarts.get("e2", ())) == restarts
         assert "restarts" not in [finding.rule for finding in attached.survey.overview.findings]
         deployment.kill("e2")
@@ -108,7 +108,7 @@ def test_service_without_instances_is_a_note(deployment, monkeypatch):
     deployment.start()
     client, attached = run(deployment.connect()), deployment.attach()
     subscription = run(client.subscribe("$SRV.STATS", cb=reply))
-    until(lambda: attached.look() and attached.survey.latest.services)
+    until(lambda: attached.refresh() and attached.survey.latest.services)
     expect(attached)
     run(subscription.unsubscribe())
     expect(attached, ("service gone", "calc", "note"))

@@ -47,7 +47,7 @@ def test_rejected_leafnode_is_reported_from_both_ends(deployment):
     (finding,) = expect(deployment.attach(on="edge"), ("leafnode down", "edge", "trouble"))
     assert deployment.address("hub", "leaf") in finding.evidence.text()
     hub = deployment.attach(on="hub")
-    (finding,) = until(lambda: hub.look().troubles)
+    (finding,) = until(lambda: hub.refresh().troubles)
     assert (finding.rule, finding.kind[:8]) == ("closed by the server", "leafnode")  # not a message
 
 
@@ -58,7 +58,7 @@ def test_an_inbound_leafnode_does_not_hide_a_missing_remote(deployment):
     )
     deployment.start("edge", deployment.leaf("e1"), jetstream=None)
     attached = deployment.attach()
-    until(lambda: len(attached.look().servers) == 2)
+    until(lambda: len(attached.refresh().servers) == 2)
     expect(attached, ("leafnode down", "e1", "trouble"))
 
 
@@ -102,7 +102,7 @@ def test_links_are_inferred_from_the_three_basic_reports(deployment, monkeypatch
     deployment.start("w1", deployment.gateway("w1", "e1"), jetstream=None)
     deployment.start("edge", deployment.leaf("e1"), jetstream=None)
     attached = deployment.attach()
-    until(lambda: len(attached.look().servers) == 3)
+    until(lambda: len(attached.refresh().servers) == 3)
     expect(attached, ("gateway down", "GONE", "trouble"))
     wires = attached.view("topology").state.wires
     assert {key: wire.type for key, wire in wires.items()} == {"e1>w1": "gateway", "edge>e1": "leafnode"}
@@ -121,7 +121,7 @@ def test_leafnode_that_stops_reading_is_reported(deployment, deadline, rule):
         run(feed.publish("ticks", os.urandom(500_000)))
     if rule == "not reading":  # both of its reports have to show the backlog
         attached = deployment.attach()
-    until(lambda: [finding.rule for finding in attached.look().troubles] == [rule], pause=0.3)
+    until(lambda: [finding.rule for finding in attached.refresh().troubles] == [rule], pause=0.3)
 
 
 async def has_subscriber(client, subject):
@@ -153,11 +153,13 @@ def test_offline_and_missing_replicas_are_reported(tmp_path, monkeypatch):
         conf.write_text(re.sub(r"jetstream \{.*\}", "", conf.read_text()))
         shop.processes["e3"].send_signal(signal.SIGHUP)
         until(
-            lambda: ("replica offline", "e3") in {(f.rule, f.name) for f in attached.look().troubles}, 60, 0.3
+            lambda: ("replica offline", "e3") in {(f.rule, f.name) for f in attached.refresh().troubles},
+            60,
+            0.3,
         )
         go("server cluster peer-remove e3 -f")
         until(
-            lambda: ("replica missing", "SAFE") in {(f.rule, f.name) for f in attached.look().troubles},
+            lambda: ("replica missing", "SAFE") in {(f.rule, f.name) for f in attached.refresh().troubles},
             60,
             0.3,
         )
@@ -199,7 +201,7 @@ def test_leafnode_with_its_hubs_name_is_kept_apart(deployment):
         go(f"stream add ORDERS {flags} -s {deployment.url('app', name)}")
     go(f"pub twin x -J -s {deployment.url('app', 'twin')}")
     attached = deployment.attach()
-    until(lambda: len(attached.look().servers) == 2)
+    until(lambda: len(attached.refresh().servers) == 2)
     (finding,) = expect(attached, ("full", "ORDERS", "trouble"))
     assert (finding.path, attached.survey.overview.counts["streams"]) == ("SHOP.store.ORDERS", 2)
     assert len(go("server request jetstream --streams")) == 2
@@ -226,7 +228,7 @@ def test_replica_that_lost_a_block_is_reported(tmp_path):
         shop.start(victim)
         run(keep_publishing())
         findings = until(
-            lambda: [f for f in attached.look().troubles if f.rule == "replica differs"], pause=0.3
+            lambda: [f for f in attached.refresh().troubles if f.rule == "replica differs"], pause=0.3
         )
         assert victim in findings[0].sentence
 
@@ -238,7 +240,9 @@ def test_messages_both_sourced_and_captured_are_reported(deployment):
     source = StreamSource("LOCAL", external=ExternalStream("$JS.edge.API"))
     run(add_stream(deployment, "ALL", flowing=["new"], sources=[source]))
     attached = deployment.attach()
-    until(lambda: [(f.rule, f.name) for f in attached.look().troubles] == [("stored twice", "ALL")], 60, 0.3)
+    until(
+        lambda: [(f.rule, f.name) for f in attached.refresh().troubles] == [("stored twice", "ALL")], 60, 0.3
+    )
 
 
 def test_an_election_is_a_note():

@@ -24,7 +24,7 @@ def sooner(monkeypatch):
 
 
 def rules_and_levels(there):
-    return [(one.rule, one.level) for one in there.look().findings]
+    return [(one.rule, one.level) for one in there.refresh().findings]
 
 
 @pytest.mark.slow
@@ -33,13 +33,13 @@ def test_reconnected_publisher_is_not_reported_as_unanswered(shop):
         for _ in range(3):
             for _ in range(5):
                 run(client.publish("shop.news"))
-            there.look()
+            there.refresh()
         return rules_and_levels(there)
 
     client = run(shop.connect("web", reconnect_time_wait=0.05))
     run(client.request("$JS.API.INFO", timeout=TIMEOUT))
     there = shop.attach()
-    there.look()
+    there.refresh()
     run(client.force_reconnect())
     until(lambda: client.stats["reconnects"] and client.is_connected)
     assert publishing(there) == []
@@ -83,7 +83,7 @@ def test_single_batch_and_leftover_consumer_are_not_reported(shop):
     js = run(troubles._stream(shop, "IMPORTS", max_msgs=100, discard="new"))
     run(js.add_consumer("IMPORTS", deliver_subject="_INBOX.gone", ack_policy="none", inactive_threshold=300))
     there = shop.attach("app")
-    there.look()
+    there.refresh()
     go("pub shop.imports x --count 10 -J -f")
     assert rules_and_levels(there) == []
 
@@ -94,7 +94,7 @@ def test_lame_duck_is_a_note_during_its_grace_period(tmp_path, monkeypatch):
     with Foreign(tmp_path, 2, jetstream=False) as shop:
         run(shop.connect("web", "e2", allow_reconnect=False))
         there = shop.attach()
-        until(lambda: len(there.look().servers) == 2)
+        until(lambda: len(there.refresh().servers) == 2)
         shop.processes["e2"].send_signal(signal.SIGUSR2)
         assert until(lambda: rules_and_levels(there)) == [("server down", "note")]
         monkeypatch.setattr(servers, "LAME_DUCK_GRACE", 0.0)

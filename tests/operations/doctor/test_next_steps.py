@@ -27,7 +27,7 @@ def test_next_steps_work_without_a_meta_leader(tmp_path, monkeypatch):
             shop.kill(name)
         attached = shop.attach()
         wanted = {"no meta leader", "stream missing", "full"}
-        until(lambda: {finding.rule for finding in attached.look().findings} >= wanted, 60, 0.3)
+        until(lambda: {finding.rule for finding in attached.refresh().findings} >= wanted, 60, 0.3)
         run_next_steps(attached.survey.overview.findings)
         assert "unhealthy" not in [finding.rule for finding in attached.survey.overview.findings]
 

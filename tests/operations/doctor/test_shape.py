@@ -34,7 +34,7 @@ def test_addresses_linked_by_gateways_and_leafnodes_are_one_system(deployment, s
     deployment.start("w1", deployment.gateway("w1", "e1"), jetstream=None)
     deployment.start("edge", deployment.leaf("e1", [("app", "SHOP")]), jetstream=None)
     attached = attach_to_all(deployment, ["e1", "w1", "edge", "gone"], system)
-    until(lambda: attached.look() and [e.linked for e in attached.survey.latest.endpoints] == [True] * 3)
+    until(lambda: attached.refresh() and [e.linked for e in attached.survey.latest.endpoints] == [True] * 3)
     expect(attached)
     assert mentions(" ".join(attached.survey.overview.unchecked), deployment.address("gone"))
 
@@ -54,7 +54,7 @@ def test_leafnode_cluster_must_link_to_one_hub_cluster(deployment, hub, expected
         conf = deployment.cluster(name, other, cluster="FACTORY") + deployment.leaf(remote)
         deployment.start(name, conf, jetstream=None)
     attached = deployment.attach()
-    until(lambda: attached.look() and sum(link.dials for link in attached.survey.latest.links) == 4)
+    until(lambda: attached.refresh() and sum(link.dials for link in attached.survey.latest.links) == 4)
     expect(attached, *expected)
 
 
@@ -92,6 +92,6 @@ def test_leafnode_cluster_that_waits_for_its_hubs_leader_is_explained(deployment
     for name, other in (("e1", "e2"), ("e2", "e1")):
         deployment.start(name, deployment.cluster(name, other) + deployment.leaf("hub"))
     attached = deployment.attach()
-    until(lambda: attached.look() and len(attached.survey.latest.meta) == 2)
+    until(lambda: attached.refresh() and len(attached.survey.latest.meta) == 2)
     (finding,) = expect(attached, ("no meta leader", "JetStream", "trouble"))
     assert "no_extend" in finding.advice and "Observer Mode on" in deployment.log()

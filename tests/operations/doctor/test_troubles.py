@@ -34,7 +34,7 @@ def sooner(monkeypatch):
 
 
 def rules_and_names(there):
-    return {(one.rule, one.name) for one in there.look().findings}
+    return {(one.rule, one.name) for one in there.refresh().findings}
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatc
 
         def only_finding(attached):
             """The finding about e3, once it names the lost stream and counts the other one."""
-            findings = attached.look().findings
+            findings = attached.refresh().findings
             alone = [(f.rule, f.name) for f in findings] == [("server down", "e3")]
             return alone and mentions(findings[0].sentence, "LONE", 1) and findings[0].sentence
 

@@ -19,7 +19,7 @@ from tests.kit.wording import mentions
 def test_doctor_works_on_2_10_but_trace_is_rejected(tmp_path):
     with Foreign(tmp_path, program=releases.program("2.10.26")) as shop:
         run(troubles.full(shop))
-        seen = shop.attach("app").look()
+        seen = shop.attach("app").refresh()
         assert [(f.name, f.level) for f in seen.findings] == [("EXPORTS", "trouble"), ("e1", "note")]
         (gap,) = seen.gaps
         assert mentions(gap, "e1", "2.11")

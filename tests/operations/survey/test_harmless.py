@@ -215,7 +215,7 @@ def test_pages_add_up_to_all_subscriptions_behind_a_leafnode(deployment, user, s
     attached = deployment.attach(user, system, on="hub")
 
     def subscriptions():
-        attached.look()
+        attached.refresh()
         return sum(len(entry.subscriptions) for entry in attached.survey.latest.connections.values())
 
     until(lambda: subscriptions() == 60 * 60)
@@ -230,7 +230,7 @@ def test_data_too_large_for_a_page_is_reported_as_a_gap(deployment):
     run(crowd(deployment, "edge", 2, 3))
     run(many_consumers(deployment, "edge", 400))
     attached = deployment.attach(on="hub")
-    overview = attached.look()
+    overview = attached.refresh()
     counts = [len(entry.subscriptions) for entry in attached.survey.latest.connections.values()]
     assert sorted(counts) == [0, 1, 3, 3, 3, 3]
     assert overview.counts["streams"] == 1 and not overview.complete
@@ -238,7 +238,7 @@ def test_data_too_large_for_a_page_is_reported_as_a_gap(deployment):
     report = repr(go("natslab doctor --wait 0s"))
     assert all(gap in report for gap in overview.gaps)
     assert "edge" in " ".join(go("server request jetstream --all").notes)
-    assert deployment.attach(on="edge").look().counts["consumers"] == 400
+    assert deployment.attach(on="edge").refresh().counts["consumers"] == 400
     assert_no_link_closed(deployment)
 
 
@@ -250,7 +250,7 @@ def test_api_replies_from_a_leaf_domain_fit_max_payload(deployment):
     for n in range(1500):
         run(js.publish(f"wide.{n % 500}.{secrets.token_hex(24)}"))
     attached = deployment.attach("app", None, on="hub", js_domain="edge")
-    assert attached.look().counts["consumers"] == len(go("consumer report MANY").json()) == 150
+    assert attached.refresh().counts["consumers"] == len(go("consumer report MANY").json()) == 150
     assert len(go("stream subjects WIDE 'wide.7.*'").json()) == 3
     with pytest.raises(ClientError, match="max_payload"):
         go("stream subjects WIDE")
@@ -261,7 +261,7 @@ def test_accounts_beyond_the_first_jsz_page_are_read(deployment):
     deployment.start(accounts="\n".join(f"A{n:04} {{jetstream: true}}" for n in range(1030)))
     go(f"stream add LAST --subjects last --defaults -s {deployment.url()}")
     attached = deployment.attach()
-    assert attached.look().counts["streams"] == 1
+    assert attached.refresh().counts["streams"] == 1
     assert len(attached.survey.latest.accounts) == 1031
     assert len(go("server request jetstream --accounts")[0].facts["account_details"]) == 1031
 
@@ -271,7 +271,7 @@ def test_the_guard_identifies_servers_by_what_they_report(tmp_path, system):
     (tmp_path / "other").mkdir()
     with Foreign(tmp_path, 2, jetstream=False) as shop, Foreign(tmp_path / "other", jetstream=False) as other:
         attached = shop.attach(system=system)
-        until(lambda: len(attached.look().servers) == 2)
+        until(lambda: len(attached.refresh().servers) == 2)
         for name in shop.ports:
             command = f"pub news x -s nats://app:{PASSWORD}@localhost:{shop.ports[name]}"
             with pytest.raises(CommandError, match="shop"):
@@ -353,7 +353,7 @@ def test_replies_that_return_over_the_system_accounts_link_are_paged(deployment,
     hub_and_leaf(deployment)
     run(crowd(deployment, "edge"))
     attached = deployment.attach("app", system, on="edge")  # its own max_payload is 1 MB
-    assert attached.look().counts["connections"] == 60
+    assert attached.refresh().counts["connections"] == 60
     names = [row.get("name", "") for row in go("account report connections").json()]
     assert len([name for name in names if name.startswith("device")]) == 60
     run(crowd(deployment, "hub", 1, 1))  # a round trip, after which the hub has read all replies
@@ -365,8 +365,8 @@ def test_a_report_that_has_closed_a_leafnode_link_is_not_requested_again(deploym
     metadata = " ".join(f"--metadata k{n}={secrets.token_urlsafe(6000)}" for n in range(13))
     go(f"stream add LARGE --subjects large {metadata} --defaults -s {deployment.url('app', 'edge')}")
     attached = deployment.attach("app", "admin", on="hub")
-    until(lambda: any("never arrived" in gap for gap in attached.look().gaps), 60)
-    attached.look()
+    until(lambda: any("never arrived" in gap for gap in attached.refresh().gaps), 60)
+    attached.refresh()
     assert deployment.log("hub").count("connection closed: Maximum Message Payload") == 1
 
 
@@ -393,7 +393,9 @@ def test_a_push_consumer_in_another_domain_is_protected(deployment, system):
     go(f"pub orders tea --count 3 -J {at_edge}")
     attached = deployment.attach("app", system, on="hub")
     until(
-        lambda: attached.look() and any(e.get("domains") for e in attached.survey.latest.leafnodes.values())
+        lambda: (
+            attached.refresh() and any(e.get("domains") for e in attached.survey.latest.leafnodes.values())
+        )
     )
     at_hub = f"-s {deployment.url('app', 'hub').replace('127.0.0.1', 'localhost')}"
     for command in ("sub to.billing", f"sub to.billing {at_hub}", "natslab sample to.billing -f"):
@@ -462,6 +464,6 @@ def test_the_guard_reads_consumers_through_a_leafnode_with_a_lower_limit(deploym
     deployment.start("edge", deployment.leaf("middle", only_shop), jetstream="domain: edge")
     run(many_consumers(deployment, "edge", 100))
     attached = deployment.attach("app", None, on="hub")
-    until(lambda: "edge" in attached.survey.latest.servers or not attached.look())
+    until(lambda: "edge" in attached.survey.latest.servers or not attached.refresh())
     go("sub news")
     assert_no_link_closed(deployment)

@@ -48,7 +48,7 @@ def test_an_account_user_closes_no_link_to_a_stopped_hub(deployment):
             devices = [row for row in report.json() if row.get("name", "").startswith("device")]
             assert [len(row["subscriptions_list"]) for row in devices] == [60] * 60
             assert mentions(report.notes, "leafnode")
-        overview = deployment.attach("viewer", None, on="edge").look()
+        overview = deployment.attach("viewer", None, on="edge").refresh()
         assert overview.counts["connections"] == 60 and mentions(overview.gaps, "leafnode")
         deployment.attach("app", "admin", on="edge")
         go("account report connections")  # the system user's reports prove nothing about this one
@@ -71,7 +71,7 @@ def test_large_pages_need_the_limit_of_the_receiving_server(deployment):
     deployment.start("edge", deployment.leaf("hub"), jetstream="domain: edge")
     run(many_consumers(deployment, "edge", 250))
     attached = deployment.attach(on="hub")
-    until(lambda: attached.look().counts["consumers"] == 250)
+    until(lambda: attached.refresh().counts["consumers"] == 250)
     system, varz = attached.survey.system, attached.survey.latest.varz
 
     pager = run(system.pager("JSZ", {"edge": varz["edge"]}))
@@ -138,7 +138,7 @@ def test_a_connection_whose_list_is_too_long_still_counts_as_a_subscriber(deploy
 
     run(subscribe_and_publish())
     attached = deployment.attach("app", None)
-    assert mentions(attached.look().gaps, "e1", "subscriptions")
+    assert mentions(attached.refresh().gaps, "e1", "subscriptions")
     sample = attached.sample("news.>", count=10, force=True)
     assert set(sample.counts) == {"news.n7", "news.lost"} and sample.unsubscribed == ["news.lost"]
 
@@ -165,5 +165,5 @@ def test_a_growing_list_that_is_too_long_to_read_is_noted(deployment, monkeypatc
             await client.subscribe(client.new_inbox())
         await client.flush()
 
-    (finding,) = until(lambda: run(leak()) or attached.look().findings, pause=0.5)
+    (finding,) = until(lambda: run(leak()) or attached.refresh().findings, pause=0.5)
     assert (finding.rule, finding.level) == ("subscription leak", "note")

@@ -34,7 +34,7 @@ def survey(tmp_path_factory):
         deployment.start("edge", deployment.leaf("hub") + "max_payload: 8192", jetstream="domain: edge")
         run(fill(deployment))
         attached = deployment.attach("app", "admin", on="hub")
-        until(lambda: attached.look() and len(attached.survey.latest.varz) == 2)
+        until(lambda: attached.refresh() and len(attached.survey.latest.varz) == 2)
         yield attached.survey
         assert "Maximum Message Payload Exceeded" not in deployment.log("hub")
 
