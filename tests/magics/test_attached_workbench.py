@@ -64,7 +64,7 @@ def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
     run(many())
     run(troubles.full(shop))
     there = shop.attach()
-    until(lambda: there.refresh().troubles)
+    until(lambda: there.refresh().problems)
     run(there.survey.stop())
     asked, panel = there.survey.cost.requests, opened(hub)
     state = panel.wait("state")

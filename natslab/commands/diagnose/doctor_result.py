@@ -75,7 +75,7 @@ class Diagnosis(Report):
             ]
             self.exits(
                 EXIT_PROBLEM
-                if overview.troubles
+                if overview.problems
                 else EXIT_HEALTHY
                 if overview.is_conclusive
                 else EXIT_UNKNOWN
@@ -93,7 +93,7 @@ class Diagnosis(Report):
             for part, level in (("problems", "trouble"), ("notes", "note"), ("unrecognised", "note"))
             for group in log.json()[part]
         ]
-        if self.overview and not self.overview.troubles and (log.problems or log.unrecognised):
+        if self.overview and not self.overview.problems and (log.problems or log.unrecognised):
             kind = "problems" if log.problems else "warnings of possible problems"
             rest = (
                 ", but the monitoring data shows none." if self.overview.is_conclusive else f". {self.empty}"
@@ -130,7 +130,7 @@ class Diagnosis(Report):
         if self.overview is None:
             return []
         advice = [*_merge_advice(self.findings[:MAX_ROWS]), *self._archive_notes(), *self._access_notes()]
-        if self.overview.troubles and self._captured is None:
+        if self.overview.problems and self._captured is None:
             return [one_line(text, 600) for text in advice]
         if self._captured is not None:
             lines = coverage(self.overview.checked, self.overview.unchecked)

@@ -52,7 +52,7 @@ class AttachedPanel:
 
 def _poll_data(poll: PollResult, overview: Overview) -> dict[str, Any]:
     """Return the panel's data that depends on a poll: verdict, servers, streams, buckets, clients, silent."""
-    troubles, nodes = overview.troubles, overview.servers
+    troubles, nodes = overview.problems, overview.servers
     flagged = {finding.name for finding in overview.findings}
     findings = (
         {

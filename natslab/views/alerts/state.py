@@ -97,7 +97,7 @@ def fold(state: State, event: Event) -> None:
             _add_point(row, event.t)
             _update_episode(state, row, event.t)
     elif isinstance(event, Snap) and event.what == "overview" and state.foreign:
-        state.troubles = [finding.name for finding in msgspec.convert(event.data, Overview).troubles]
+        state.troubles = [finding.name for finding in msgspec.convert(event.data, Overview).problems]
     elif not state.rows:
         return
     elif isinstance(event, Server) and event.state != "starting":

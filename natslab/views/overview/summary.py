@@ -19,7 +19,7 @@ _UNSEEN = ("no meta leader", "route down", "gateway down", "separate systems")
 
 def headline(overview: Overview) -> str:
     """Return one or two sentences on whether the servers are up and which problem is most urgent."""
-    troubles, down = overview.troubles, sum(not node.up for node in overview.servers)
+    troubles, down = overview.problems, sum(not node.up for node in overview.servers)
     servers = ""
     if down:
         servers = "One server is not responding. " if down == 1 else "Several servers are not responding. "

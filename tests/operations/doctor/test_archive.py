@@ -44,7 +44,7 @@ def rewrite(source, target, change):
 
 def test_released_archive_is_healthy_and_lists_what_was_not_checked():
     result = doctor(RELEASED)
-    assert (result.exit_status, result.overview.troubles) == (0, [])
+    assert (result.exit_status, result.overview.problems) == (0, [])
     assert (result.overview.counts["streams"], result.overview.counts["consumers"]) == (3, 1)
     assert mentions(result.terminal(), "2026-12-25") and "2026" not in repr(result)
     assert mentions(" ".join(result.overview.unchecked), "closed")
@@ -87,7 +87,7 @@ def test_failed_health_check_is_a_problem(tmp_path, reason):
         return reply | {"data": {"status": "error", "errors": [error]}} if "/health/" in name else reply
 
     result = doctor(rewrite(RELEASED, tmp_path / "a.zip", fail))
-    (finding,) = result.overview.troubles
+    (finding,) = result.overview.problems
     assert finding.name == "ORDERS" and reason in finding.sentence
     assert "n1" in repr(go(finding.line.removeprefix("%nats ")))
 

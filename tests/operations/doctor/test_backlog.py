@@ -92,7 +92,7 @@ def test_ignored_flow_control_is_reported_as_not_delivering(deployment):
             pass
         attached = deployment.attach()
         until(
-            lambda: "not delivering" in {finding.rule for finding in attached.refresh().troubles}, pause=0.3
+            lambda: "not delivering" in {finding.rule for finding in attached.refresh().problems}, pause=0.3
         )
 
 
@@ -120,7 +120,7 @@ def test_pulling_from_a_deleted_consumer_is_a_problem(deployment):
     run(pull())
     until(
         lambda: (
-            [(finding.rule, finding.name) for finding in attached.refresh().troubles]
+            [(finding.rule, finding.name) for finding in attached.refresh().problems]
             == [("no consumer", "JOBS")]
         )
     )

@@ -56,7 +56,7 @@ def test_reconnecting_mqtt_client_is_reported(deployment):
             assert device.recv(4) == b"\x20\x02\x00\x00"
         until(lambda count=count: attached.refresh() and len(attached.survey.latest.closed) == count)
     assert ("reconnects", "fridge") in {
-        (finding.rule, finding.name) for finding in attached.refresh().troubles
+        (finding.rule, finding.name) for finding in attached.refresh().problems
     }
 
 

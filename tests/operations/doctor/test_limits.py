@@ -120,7 +120,7 @@ def test_full_jetstream_tier_is_reported(tmp_path, monkeypatch):
         go("stream add ORDERS --subjects orders --max-age 1h --defaults --creds joe.creds")
         with pytest.raises(ClientError):
             go(f"pub orders {'x' * 1000} --count 30 -J --creds joe.creds")
-        findings = run(lab.survey.poll()).troubles
+        findings = run(lab.survey.poll()).problems
         assert [(finding.rule, finding.name, finding.kind) for finding in findings] == [
             ("full", "TEAM", "account, tier R1")
         ]

@@ -47,7 +47,7 @@ def test_rejected_leafnode_is_reported_from_both_ends(deployment):
     (finding,) = expect(deployment.attach(on="edge"), ("leafnode down", "edge", "trouble"))
     assert deployment.address("hub", "leaf") in finding.evidence.text()
     hub = deployment.attach(on="hub")
-    (finding,) = until(lambda: hub.refresh().troubles)
+    (finding,) = until(lambda: hub.refresh().problems)
     assert (finding.rule, finding.kind[:8]) == ("closed by the server", "leafnode")  # not a message
 
 
@@ -121,7 +121,7 @@ def test_leafnode_that_stops_reading_is_reported(deployment, deadline, rule):
         run(feed.publish("ticks", os.urandom(500_000)))
     if rule == "not reading":  # both of its reports have to show the backlog
         attached = deployment.attach()
-    until(lambda: [finding.rule for finding in attached.refresh().troubles] == [rule], pause=0.3)
+    until(lambda: [finding.rule for finding in attached.refresh().problems] == [rule], pause=0.3)
 
 
 async def has_subscriber(client, subject):
@@ -153,13 +153,13 @@ def test_offline_and_missing_replicas_are_reported(tmp_path, monkeypatch):
         conf.write_text(re.sub(r"jetstream \{.*\}", "", conf.read_text()))
         shop.processes["e3"].send_signal(signal.SIGHUP)
         until(
-            lambda: ("replica offline", "e3") in {(f.rule, f.name) for f in attached.refresh().troubles},
+            lambda: ("replica offline", "e3") in {(f.rule, f.name) for f in attached.refresh().problems},
             60,
             0.3,
         )
         go("server cluster peer-remove e3 -f")
         until(
-            lambda: ("replica missing", "SAFE") in {(f.rule, f.name) for f in attached.refresh().troubles},
+            lambda: ("replica missing", "SAFE") in {(f.rule, f.name) for f in attached.refresh().problems},
             60,
             0.3,
         )
@@ -228,7 +228,7 @@ def test_replica_that_lost_a_block_is_reported(tmp_path):
         shop.start(victim)
         run(keep_publishing())
         findings = until(
-            lambda: [f for f in attached.refresh().troubles if f.rule == "replica differs"], pause=0.3
+            lambda: [f for f in attached.refresh().problems if f.rule == "replica differs"], pause=0.3
         )
         assert victim in findings[0].sentence
 
@@ -241,7 +241,7 @@ def test_messages_both_sourced_and_captured_are_reported(deployment):
     run(add_stream(deployment, "ALL", flowing=["new"], sources=[source]))
     attached = deployment.attach()
     until(
-        lambda: [(f.rule, f.name) for f in attached.refresh().troubles] == [("stored twice", "ALL")], 60, 0.3
+        lambda: [(f.rule, f.name) for f in attached.refresh().problems] == [("stored twice", "ALL")], 60, 0.3
     )
 
 
@@ -271,5 +271,5 @@ def test_import_of_a_removed_export_is_reported(tmp_path, monkeypatch):
         ):
             go(f"auth {command}")
         go("sub news --creds joe.creds")
-        (finding,) = until(lambda: run(lab.survey.poll()).troubles)
+        (finding,) = until(lambda: run(lab.survey.poll()).problems)
         assert (finding.rule, finding.name) == ("import broken", "BILLING")

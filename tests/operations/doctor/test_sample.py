@@ -36,7 +36,7 @@ def test_sample_finds_the_subject_when_no_stream_or_subscription_is_left(deploym
     deployment.start()
     keep_requesting(deployment, "orders.new")
     result = doctor(deployment, "--wait 0s --sample")
-    assert result.exit_status == 2 and [f.name for f in result.overview.troubles] == ["orders.new"]
+    assert result.exit_status == 2 and [f.name for f in result.overview.problems] == ["orders.new"]
 
 
 def test_doctor_samples_the_given_subjects(deployment):
@@ -44,7 +44,7 @@ def test_doctor_samples_the_given_subjects(deployment):
     run(add_stream(deployment, "OTHER"))
     keep_requesting(deployment, "orders.new")
     result = doctor(deployment, "--wait 0s --subject 'orders.>'")
-    assert [f.name for f in result.overview.troubles] == ["orders.new"]
+    assert [f.name for f in result.overview.problems] == ["orders.new"]
 
 
 @pytest.mark.parametrize("user", ["app", "ann"], ids=["own account", "account that may export it"])
