@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from natslab.commands.jobs.job import Handle
 
 #: The flags that lead to another NATS, or that need its files.
-_FOREIGN = (
+_EXTERNAL_FLAGS = (
     "-s", "--server", "--context", "--socks-proxy", "--creds", "--nkey", "--jwt", "--seed", "--tlsca",
     "--tlscert", "--tlskey",
 )  # fmt: skip
@@ -41,13 +41,15 @@ def aim_at_lab(words: list[str]) -> list[str]:
         return words
     flags = [part for word in words for part in word.split("=", 1)]
     user = next((value for flag, value in itertools.pairwise(flags) if flag == "--user"), None)
-    foreign = _FOREIGN if user in LAB["users"] else (*_FOREIGN, "--user", "--password", "--token")
+    external_flags = (
+        _EXTERNAL_FLAGS if user in LAB["users"] else (*_EXTERNAL_FLAGS, "--user", "--password", "--token")
+    )
     kept, dropped, rest = [], [], iter(words)
     for word in rest:
         flag, equals, value = word.partition("=")
         if word == "--":
             kept += [word, *rest]
-        elif flag not in foreign:
+        elif flag not in external_flags:
             kept.append(word)
         elif (value if equals else next(rest, "")) != LAB["url"]:
             dropped.append(flag)

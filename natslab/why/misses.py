@@ -60,8 +60,8 @@ def explain_message(history: History, message: Pub) -> tuple[str, str] | None:
             f"The subscription of {clip(later.client)} to {clip(later.subject, 60)} reached the server "
             f"{delay} afterwards, and {keeper}."
         )
-    foreign = (each for each in matching if account and each.account not in ("", account))
-    if other := next((each for each in foreign if each.covers(message.subject, message.n)), None):
+    in_other_accounts = (each for each in matching if account and each.account not in ("", account))
+    if other := next((each for each in in_other_accounts if each.covers(message.subject, message.n)), None):
         return "other account", (
             f"{clip(other.opened.client)} had subscribed in account {clip(other.account)}, but it was "
             f"published in account {clip(account)}."

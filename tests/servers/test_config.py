@@ -66,8 +66,8 @@ def test_nats_server_accepts_the_generated_config(tmp_path: Path) -> None:
 @pytest.mark.slow
 @given(st.text(max_size=30) | st.sampled_from(NASTY))
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_any_value_is_quoted_safely(tmp_path: Path, foreign: str) -> None:
-    marked = foreign + "end"
+def test_any_value_is_quoted_safely(tmp_path: Path, untrusted: str) -> None:
+    marked = untrusted + "end"
     account = Account("X", users=(User(marked, marked, publish_allow=("a.b",)),))
     text = a_config(tmp_path).with_account(account).text()
     assert accepted(text, tmp_path), text
@@ -76,9 +76,9 @@ def test_any_value_is_quoted_safely(tmp_path: Path, foreign: str) -> None:
 @pytest.mark.slow
 @given(st.text(alphabet=st.characters(codec="utf-8"), min_size=1, max_size=20))
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_any_key_is_quoted_safely_or_rejected(tmp_path: Path, foreign: str) -> None:
+def test_any_key_is_quoted_safely_or_rejected(tmp_path: Path, untrusted: str) -> None:
     try:
-        quoted = quoting.quote_key(foreign)
+        quoted = quoting.quote_key(untrusted)
     except LabError:  # keys have no escapes
         return
     text = a_config(tmp_path).text() + f"server_metadata {{ {quoted}: x }}\n"

@@ -37,7 +37,7 @@ def test_copies_appear_by_name_in_the_views(nats_lab):
         assert nats_lab.run("request work hi").data == b"HI"
     (group,) = nats_lab.view("queue").state.groups.values()
     assert sorted(lane.client for lane in group.lanes.values()) == ["billing#1", "billing#2"]
-    assert group.total == 30 and not any(lane.foreign for lane in group.lanes.values())
+    assert group.total == 30 and not any(lane.is_external for lane in group.lanes.values())
     assert {request.by for request in nats_lab.view("requests").state.requests} == {"billing#1", "billing#2"}
     assert {"CONNECT", "SUB", "HMSG", "PUB"} <= set(nats_lab.view("wire").state.capture("billing#2").readable)
     assert not recorded(nats_lab, events.Conn, source="monitor")

@@ -105,7 +105,7 @@ def test_external_members_are_discovered_from_traces() -> None:
     story.tell(Pub(id="c/1/1", client="web", subject="orders.new", traced=True))
     story.tell(Hop(id="c/1/1", step="egress", client="terminal", sub="orders.*", queue="workers"))
     lane = story.group().lanes["terminal"]
-    assert lane.foreign and lane.bricks[0].state == "here", "nobody else would tell of its arrival"
+    assert lane.is_external and lane.bricks[0].state == "here", "nobody else would tell of its arrival"
     story.tell(Conn(client="other", no=0))
     story.tell(Sub(client="other", sid=3, subject="orders.new", queue="workers"))
     story.tell(Pub(id="c/1/2", client="web", subject="orders.new", traced=True))

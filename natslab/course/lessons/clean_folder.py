@@ -298,17 +298,17 @@ def _update(
             target / name, force=is_forced, proof=lambda content: _digest(content) in known
         )
 
-    foreign = [name for name in present if not is_replaceable(name)]
-    for name in _GIT_FILES.keys() & foreign:  # a repository may have its own
-        foreign.remove(name)
+    user_files = [name for name in present if not is_replaceable(name)]
+    for name in _GIT_FILES.keys() & user_files:  # a repository may have its own
+        user_files.remove(name)
         del digests[name], present[name]
         line = _GIT_FILES[name].splitlines()[0]
         if not (target / name).is_file() or line not in (target / name).read_bytes().splitlines():
             report.problems.append(f"{target / name} is yours, and was kept. Add this line: {line.decode()}")
-    if foreign:
+    if user_files:
         raise CommandError(
             f"Nothing was written, because {target} has files that natslab did not write, or that were "
-            f"changed there: {', '.join(foreign[:8])}{' and more' if len(foreign) > 8 else ''}.",
+            f"changed there: {', '.join(user_files[:8])}{' and more' if len(user_files) > 8 else ''}.",
             "Move them away, write the handout to a new folder, or replace changed files with --force.",
         )
     report.written = [name for name, digest in digests.items() if present[name] != digest]

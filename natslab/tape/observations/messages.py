@@ -187,8 +187,8 @@ def _explain_no_receiver(context: Context, message: Message) -> tuple[str, tuple
     gone, account = "", context.client_accounts.get(message.client)
     for pattern, (client, is_open) in context.subscribers.items():
         opened, changed = context.spans[pattern]
-        is_foreign = account and context.client_accounts.get(client, account) != account
-        if opened > message.t or is_foreign or not matches(pattern, message.subject):
+        is_other_account = account and context.client_accounts.get(client, account) != account
+        if opened > message.t or is_other_account or not matches(pattern, message.subject):
             continue
         has_left = client in context.absent and client != message.client
         if not has_left and (is_open or changed > message.t):

@@ -75,8 +75,8 @@ def check_sockets(source: Source, arguments: Sequence[str]) -> None:
     bare = blank_literals(source.text, source.language)
     if re.search(syntax.websocket, bare):
         raise _refuse("natslab cannot redirect its WebSocket, which may lead to another NATS", syntax)
-    if foreign := hosts - {"", "localhost", "127.0.0.1"}:
-        raise _refuse(f"natslab cannot redirect its socket to {min(foreign)[:80]}", syntax)
+    if external_hosts := hosts - {"", "localhost", "127.0.0.1"}:
+        raise _refuse(f"natslab cannot redirect its socket to {min(external_hosts)[:80]}", syntax)
     if hosts and not syntax.may_use_port:
         raise _refuse(f"it names port {DEFAULT_PORT}, and opens a socket itself", syntax)
     code = _restore_strings(bare, source)

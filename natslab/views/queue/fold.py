@@ -144,7 +144,7 @@ def _join_consumer(state: State, receipt: Receipt, t: float) -> tuple[Group, Lan
     if known and sid in known.subs:
         return group, known
     lane = known if known and -1 in known.subs else _ensure_lane(group.lanes, inbox.client, patterns[0])
-    lane.subs, lane.patterns, lane.foreign = {sid: patterns[0]}, list(patterns), inbox.is_external
+    lane.subs, lane.patterns, lane.is_external = {sid: patterns[0]}, list(patterns), inbox.is_external
     lane.gone, lane.opened, lane.closed = "", t, math.inf
     _evict_lane(group)
     if not count:
@@ -197,13 +197,13 @@ def _on_sub(state: State, event: Sub) -> None:
         lane.patterns = [*lane.patterns[-9:], event.subject]
     if lane.gone or lane.opened == 0:
         lane.opened, lane.closed = event.t, math.inf
-    lane.gone, lane.foreign = "", event.source == "monitor" or event.client in state.strangers
+    lane.gone, lane.is_external = "", event.source == "monitor" or event.client in state.strangers
     if group is not None and not group.apart:
         clusters = member_clusters(state, group)
         group.apart = len(clusters) > 1 and any(home in state.clusters for home in clusters)
         if group.apart:
             _reset_expected(group)
-    if group is not None and (lane.foreign or group.mixed):
+    if group is not None and (lane.is_external or group.mixed):
         _mark_mixed(group)
 
 
@@ -345,7 +345,7 @@ def _candidates(state: State, group: Group, client: str, subject: str) -> list[s
         lane.label
         for lane in group.lanes.values()
         if lane.alive
-        for pattern in (lane.patterns if lane.foreign else lane.subs.values())
+        for pattern in (lane.patterns if lane.is_external else lane.subs.values())
         if has_interest(state, lane.client, pattern, account, subject)
     ]
 
@@ -427,7 +427,7 @@ def _on_hop(state: State, event: Hop) -> None:
     lanes = [lane for lane in group.lanes.values() if lane.client == client]
     if not lanes:
         lane = _ensure_lane(group.lanes, client, event.sub)
-        lane.foreign, lane.opened, lane.came = True, event.t, max(0, group.seen - 1)
+        lane.is_external, lane.opened, lane.came = True, event.t, max(0, group.seen - 1)
         lane.patterns = [event.sub or event.subject]
         lanes = [lane]
         _mark_mixed(group)
@@ -440,9 +440,9 @@ def _on_hop(state: State, event: Hop) -> None:
     if len(alive) > 1:
         return
     lane = alive[0] if alive else lanes[-1]
-    if lane.foreign and lane.gone:
+    if lane.is_external and lane.gone:
         lane.gone, lane.opened, lane.closed = "", event.t, math.inf
-    status = "here" if lane.foreign and not event.error else "way"
+    status = "here" if lane.is_external and not event.error else "way"
     _record_delivery(state, group, lane, event.id, event.subject or message.subject, event.t, status)
     if event.error or lane.gone:
         for brick in lane.bricks[-50:]:
@@ -500,7 +500,7 @@ def _record_delivery(
             group.lanes[name].mean += p
             group.lanes[name].var += p * (1 - p)
     group.last = max(group.last, t)
-    if lane.foreign:
+    if lane.is_external:
         lane.told += 1
         _recount_external(group, lane)
     else:
@@ -613,7 +613,7 @@ def _on_connz(state: State, event: Snap) -> None:
         for sub in conn.get("subscriptions") or []:
             group = find_group(state, client, str(sub.get("qgroup", "")), str(sub.get("subject", "")))
             for lane in (group.lanes if group else state.copies).values():
-                if lane.client != client or not lane.foreign:
+                if lane.client != client or not lane.is_external:
                     continue
                 sid = _find_sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
                 if sid is not None:

@@ -56,7 +56,7 @@ class Lane(msgspec.Struct, omit_defaults=True):
     went: int = 0
     opened: float = 0.0
     closed: float = math.inf
-    foreign: bool = False  # an external client, known only through the server
+    is_external: bool = False  # an external client, known only through the server
     told: int = 0  # external: messages seen in traces
     served: dict[int, int] = {}  # external: sid -> messages that the server counted
     past: int = 0  # external: the server's counts of closed subscriptions
@@ -68,7 +68,7 @@ class Lane(msgspec.Struct, omit_defaults=True):
     @property
     def alive(self) -> bool:
         """Whether it is still subscribed, so that the server can choose it."""
-        return not self.gone and (bool(self.subs) or self.foreign)
+        return not self.gone and (bool(self.subs) or self.is_external)
 
     @property
     def sigma(self) -> float:

@@ -136,7 +136,9 @@ def _describe_group(group: Group) -> str:
         if group.issued or group.mixed:
             return f"{name} has {pluralize(k, 'member')}; no delivery has been observed."
         return f"{name} has {pluralize(k, 'member')} and no messages yet."
-    if len(lanes) == 1 and lanes[0].foreign and lanes[0].gone:  # its last messages came after the last poll
+    if (
+        len(lanes) == 1 and lanes[0].is_external and lanes[0].gone
+    ):  # its last messages came after the last poll
         return f"{short_name(lanes[0].label)} received at least {messages} as a member of {name}."
     if len(lanes) == 1 and not (group.total == 1 and len(group.lanes) > 1):
         return (
@@ -208,7 +210,7 @@ def _notes(state: State, groups: list[Group], *, fairness: bool = True) -> Itera
     departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
     yield from _notes_on_several_groups(state, groups)
     yield from _notes_on_losses(groups, lanes)
-    yield from _notes_on_external_members([lane for _, lane in lanes if lane.foreign])
+    yield from _notes_on_external_members([lane for _, lane in lanes if lane.is_external])
     if fairness and len(groups) == 1:
         yield from _notes_on_fairness(groups[0])
     for group in groups:
@@ -392,7 +394,9 @@ def table(state: State) -> Table:
     for lane in lanes[:MAX_PLAIN]:
         # The server counts everything that an external subscription got, not only the groups' messages.
         status = ", ".join(
-            s for s in ("" if lane.foreign else "receives every message", _describe_member(state, lane)) if s
+            s
+            for s in ("" if lane.is_external else "receives every message", _describe_member(state, lane))
+            if s
         )
         add_row(
             f"plain/{lane.label}", "", lane.label, format_int(lane.count), format_losses(lane), "", status
@@ -421,7 +425,7 @@ def server_of(state: State, lane: Lane) -> str:
 def _describe_member(state: State, lane: Lane) -> str:
     """Return a lane's "notes" cell: its server, whether external, when it joined or left."""
     parts = [f"on {server_of(state, lane)}"] if server_of(state, lane) else []
-    if lane.foreign:
+    if lane.is_external:
         parts.append("external client")
     if lane.gone:
         parts.append(f"{departure_verb(lane)} after message {format_int(lane.went)}")

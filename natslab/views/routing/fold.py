@@ -134,7 +134,7 @@ def _on_sub(state: State, event: Sub) -> None:
             queue=event.queue,
             limit=event.limit,
             told=placeholder.told if placeholder else 0,
-            foreign=state.foreign or event.source == "monitor",
+            is_external=state.foreign or event.source == "monitor",
             spans=[(placeholder.spans[0][0] if placeholder else event.n, 0)],
             since=event.t,
             unconfirmed=event.source == "clients",
@@ -305,7 +305,7 @@ def _on_hop(state: State, event: Hop) -> None:
                 sid=_placeholder_sid(event.sub, event.queue),
                 subject=event.sub,
                 queue=event.queue,
-                foreign=True,
+                is_external=True,
                 spans=[(message.n, 0)],
             )
             _add_sub(state, placeholder)
@@ -324,7 +324,7 @@ def _count_in_flight(state: State, message: Message, hop: Hop, subs: list[Subscr
     if hop.queue and len(waiting) < len(subs):
         return
     for sub in waiting:
-        is_counted = sub.foreign or hop.t <= sub.run_t  # a later batch may include it
+        is_counted = sub.is_external or hop.t <= sub.run_t  # a later batch may include it
         if sub.open and not is_counted and not state.hides(sub.subject):
             _set_in_flight(state, sub, [*sub.in_flight[-MAX_IN_FLIGHT:], hop.id])
             return
@@ -463,7 +463,7 @@ def _prune_subs(state: State) -> None:
     for i, sub in enumerate(sorted(ended, key=lambda s: -s.spans[-1][1])):
         if sub.spans[-1][1] < oldest or i >= MAX_ENDED:
             _remove_sub(state, sub)
-            if not sub.foreign:
+            if not sub.is_external:
                 state.forgotten = [*state.forgotten[-MAX_ENDED:], f"{sub.client} {sub.subject} {sub.queue}"]
 
 

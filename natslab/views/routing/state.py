@@ -42,7 +42,7 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     told: int = 0  # deliveries seen in the server's traces
     got: int = 0  # messages with a trace id, as reported by the client
     bulk: int = 0  # untraced messages, which are only counted
-    foreign: bool = False  # belongs to an external client, known only through the server
+    is_external: bool = False  # belongs to an external client, known only through the server
     run: int = 0  # untraced messages in the latest uninterrupted run
     run_t: float = -10.0  # when the last of them arrived
     burst: int = 0  # untraced messages in the current burst
@@ -60,7 +60,7 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     @property
     def received(self) -> int:
         """The number of messages that reached it; one in flight counts only while it is subscribed."""
-        if self.foreign:
+        if self.is_external:
             return max(self.told, self.got)  # the server's count may be older than the newest trace
         return self.got + self.bulk + len(self.in_flight)
 

@@ -201,11 +201,11 @@ def _select_core(state: State) -> Shown:
         if burst is not None:
             if v.got:
                 v.note = f"+{format_int(sub.burst)}"
-            elif not v.matched and (sub.foreign or sub.since <= burst.t):
+            elif not v.matched and (sub.is_external or sub.since <= burst.t):
                 _explain_mismatch(v, subject)
-            elif not sub.foreign and sub.since > burst.t:
+            elif not sub.is_external and sub.since > burst.t:
                 v.there, v.matched, v.why = False, False, [("subscribed later", "")]
-            elif not sub.foreign and (account := state.account_of(sub)):
+            elif not sub.is_external and (account := state.account_of(sub)):
                 accounts = {state.accounts.get(name, account) for name in burst.publishers}
                 if account not in accounts:
                     _mark_other_account(v, account)
@@ -213,7 +213,7 @@ def _select_core(state: State) -> Shown:
     if burst is not None:
         served = {state.queue_of(v.sub) for v in verdicts if v.got and v.sub.queue}
         for v in verdicts:
-            matching = v.sub.foreign and state.burst_reaches(
+            matching = v.sub.is_external and state.burst_reaches(
                 client_account(state, v.sub.client), [v.sub.subject]
             )
             # One message goes to one member of a queue group.
@@ -244,7 +244,7 @@ def _select_arrival(state: State, subs: list[Subscription], hidden: int) -> Show
             v.matched, v.why = False, [("subscribed later", "")]
         elif (account := client_account(state, sub.client)) != arrival.account:
             _mark_other_account(v, account)
-        elif sub.foreign:
+        elif sub.is_external:
             v.unknown, v.note = True, "external client"
         verdicts.append(v)
     streams = state.find_republishers(arrival.account, arrival.subject)

@@ -38,12 +38,12 @@ def test_a_build_is_repeated_only_after_a_failure_or_a_change():
 def test_only_natslabs_oldest_builds_are_removed(monkeypatch):
     monkeypatch.setattr(cache, "MAX_BUILDS", 2)
     used, unused = (cache.build("go", [code], str) for code in "ab")
-    (foreign := used.parent / "notes").mkdir()
+    (unrelated := used.parent / "notes").mkdir()
     for age, folder in enumerate((used, unused)):
         for path in folder.iterdir():
             os.utime(path, (age, age))
     cache.build("go", ["a"], fail)
-    assert {cache.build("go", ["c"], str), used, foreign} == {*used.parent.iterdir()}
+    assert {cache.build("go", ["c"], str), used, unrelated} == {*used.parent.iterdir()}
 
 
 @pytest.mark.slow

@@ -67,7 +67,7 @@ def tell(text: str) -> None:
 
 
 def _redirect_options(servers: object, options: dict[str, Any]) -> object:
-    """Return where a `connect` goes. Unless that is `servers`, remove its TLS and any foreign login."""
+    """Return where a `connect` goes. Unless that is `servers`, remove its TLS and any external login."""
     texts = re.split(r",\s*(?=\w+://|[^@]*$)", servers) if isinstance(servers, str) else servers
     texts = [str(text).strip() for text in texts] if isinstance(texts, (list, tuple)) and texts else [""]
     # Not urlsplit, which takes a part of a password with # or / for the host.
