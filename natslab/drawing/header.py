@@ -22,7 +22,7 @@ def header(scene: Scene) -> list[Mark]:
     marks: list[Mark] = [label("head/name", 24, 28, scene.title, "t14 w6")]
     x = 24 + text_width(scene.title, "t14 w6") + 14
     dots = scene.servers[:9]
-    if scene.foreign:
+    if scene.is_attached:
         marks.append(_external_badge(x - 2))  # first, where neither a long name nor a button can cover it
         x += BADGE_WIDTH + 12
         if x + 13 * len(dots) + text_width(scene.lab, "t12") > scene.width - BUTTONS_WIDTH:
@@ -36,13 +36,13 @@ def header(scene: Scene) -> list[Mark]:
     n = len(scene.servers)
     text = f"{scene.lab} · {pluralize(n, 'server')}" if n else f"{scene.lab} · no servers"
     max_width = scene.width - BUTTONS_WIDTH - x
-    if scene.foreign and (not n or text_width(text, "t12") > min(max_width, 220)):
+    if scene.is_attached and (not n or text_width(text, "t12") > min(max_width, 220)):
         text = shorten(scene.lab, 220, "t12")
     if scene.width != WIDTH:
         text = shorten(text, max_width, "t12")
     marks.append(label("head/lab", x, 28, text, "t12 ink2"))
     x += text_width(text, "t12") + 18
-    crowded = scene.foreign and x + 21 + text_width(scene.sources, "t12") > WIDTH - WIDE_BUTTONS_WIDTH
+    crowded = scene.is_attached and x + 21 + text_width(scene.sources, "t12") > WIDTH - WIDE_BUTTONS_WIDTH
     if scene.sources and (scene.width != WIDTH or crowded):
         # Show only the eye icon, with the text as its tooltip.
         if x + 14 <= scene.width - BUTTONS_WIDTH:

@@ -191,7 +191,7 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     now: float = 0.0
     mode: str = "live"
     lab: str = "lab"
-    foreign: bool = False  # the header marks the system as external
+    is_attached: bool = False  # the header marks the system as external
     servers: list[tuple[str, str]] = []  # (name, state) as at the shown time
     sources: str = ""  # "seen by the server's message trace"
     sentence: list[tuple[str, str]] = []  # runs of the headline; add no type classes but mono

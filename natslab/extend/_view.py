@@ -230,7 +230,7 @@ class AddedView:
         if not isinstance(headline, str):
             raise TypeError(f"describe must return a str, not {type(headline).__name__}")
         note = views.describe_staleness(state)
-        if not note and state.foreign and not self._tabulate(state).rows:
+        if not note and state.is_attached and not self._tabulate(state).rows:
             note = "natslab reads no messages of an attached NATS, only its monitoring reports."
         return sanitize_text(headline[:_MAX_TEXT]), note
 

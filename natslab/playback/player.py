@@ -110,7 +110,7 @@ class Player(Reader):
                 view, "decode", msgspec.msgpack.Decoder(view.State).decode
             )
             self._state: ViewState = view.start(self.filters)
-            self._state.lab, self._state.foreign = self.tape.lab, self.tape.foreign
+            self._state.lab, self._state.is_attached = self.tape.lab, self.tape.foreign
             if hasattr(view, "concerns") and not self.tape.foreign:
                 self._state.observed = Story()
             self._n = 0

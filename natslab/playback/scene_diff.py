@@ -96,7 +96,14 @@ class SceneEncoder:
     def _chrome_of(self, scene: Scene) -> dict[str, Any]:
         """Return the scene's chrome as JSON values: its size, header, summary, legend and buttons."""
         summary = "".join(t for t, _ in scene.sentence) + " " + "".join(t for t, _ in scene.note)
-        inputs: object = (scene.width, scene.title, scene.lab, scene.foreign, scene.sources, *scene.servers)
+        inputs: object = (
+            scene.width,
+            scene.title,
+            scene.lab,
+            scene.is_attached,
+            scene.sources,
+            *scene.servers,
+        )
         if inputs != self._header[0]:
             self._header = (inputs, msgspec.to_builtins(header(scene)))
         inputs = (scene.width, *scene.legend)

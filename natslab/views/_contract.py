@@ -85,7 +85,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     width: int = WIDTH  # available width in pixels
     detail: bool = True  # False: the simple level, which shows one idea
     lab: str = "lab"
-    foreign: bool = False  # an attached NATS: only its monitoring reports are known
+    is_attached: bool = False  # an attached NATS: only its monitoring reports are known
     servers: dict[str, str] = {}  # name -> state
     default_account: str = "A"
     tenants: dict[str, str] = {}  # lab client -> its account, unless that is the default one
@@ -120,9 +120,11 @@ def fold_common(state: ViewState, event: Event) -> None:
         state.servers.pop(event.name, None)
     elif isinstance(event, Server):
         state.servers[event.name] = event.state
-    elif isinstance(event, Conn) and event.state == "open" and not state.foreign:
+    elif isinstance(event, Conn) and event.state == "open" and not state.is_attached:
         _set_account(state, event.client, event.account)
-    elif isinstance(event, Snap) and event.what in ("accountz", "accounts", "connz") and not state.foreign:
+    elif (
+        isinstance(event, Snap) and event.what in ("accountz", "accounts", "connz") and not state.is_attached
+    ):
         _apply_account_report(state, event.what, event.data)
     elif isinstance(event, Leader):
         state.led_by[event.group] = event.leader
@@ -256,7 +258,7 @@ def blank_scene(
         now=state.now,
         mode=state.mode,
         lab=state.lab,
-        foreign=state.foreign,
+        is_attached=state.is_attached,
         servers=list(state.servers.items()),
         sources=sources,
         sentence=[(shorten(sentence, 852, "t16"), "")] if sentence else [],

@@ -204,7 +204,7 @@ def test_narrow_header_fits_long_name_and_badge() -> None:
     )
     assert_legible(scene)
     assert "head/n1" in {mark.key for mark in header(scene)}
-    scene.foreign = True
+    scene.is_attached = True
     assert "head/n1" not in {mark.key for mark in header(scene)}
 
 

@@ -164,13 +164,13 @@ def test_steps_skip_events_that_change_no_picture() -> None:
 
 
 def test_an_attached_system_has_only_commands_that_read() -> None:
-    def commands(foreign: bool) -> set[bool]:
+    def commands(is_attached: bool) -> set[bool]:
         tape = Tape()
-        tape.foreign = foreign
+        tape.foreign = is_attached
         tape.append(Server(name="n1", state="up"))
         tape.append(Snap(what="alerts", data={"speed": 1, "readings": [["down", 0, "", 0, 0, []]]}))
         scenes = [Player(tape, name).scene() for name in ("topology", "alerts")]
         actions = [action for mark in walk(scenes[0].marks) for action in mark.actions]
         return {action.reads for action in (*actions, *scenes[1].controls)}
 
-    assert False in commands(foreign=False) and False not in commands(foreign=True)
+    assert False in commands(is_attached=False) and False not in commands(is_attached=True)

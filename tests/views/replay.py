@@ -10,9 +10,9 @@ from tests.views.pictures import check, keyed
 class Replay:
     """A view's state, and a clock that numbers and times the events that are folded into it."""
 
-    def __init__(self, view, *of, servers=("n1",), foreign=False):
+    def __init__(self, view, *of, servers=("n1",), is_attached=False):
         self.view, self.state = view, view.start(of)
-        self.state.foreign = foreign
+        self.state.is_attached = is_attached
         self.n, self.t = 0, 1.0
         self.add(*(Server(name=name, state="up") for name in servers))
 

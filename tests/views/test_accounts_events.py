@@ -39,7 +39,7 @@ def test_without_traffic_each_situation_has_its_own_sentence():
     no_imports = {name: {"exports": [], "imports": []} for name in ("A", "SHOP")}
     replays = [
         Replay(accounts).server("n1", "down"),
-        Replay(accounts, foreign=True),
+        Replay(accounts, is_attached=True),
         publish(Replay(accounts), "A", "x"),
         tenants("NOPE"),
         Replay(accounts).snap("accounts", no_imports),

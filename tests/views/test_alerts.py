@@ -73,7 +73,7 @@ def test_rule_filter_and_threshold_override():
 
 def test_board_without_alerts_shows_doctor_findings():
     finding = Finding("never acks", "billing", "consumer", "", "", Evidence("", ""))
-    replay = evaluate(Replay(alerts, foreign=True)).snap("overview", Overview(findings=[finding]))
+    replay = evaluate(Replay(alerts, is_attached=True)).snap("overview", Overview(findings=[finding]))
     replay.check("billing", "%natslab view overview")
 
 

@@ -29,7 +29,7 @@ def report(replay, *groups, **scrape):
 
 
 def counters(view, *of):
-    return Replay(CounterView(view), *of, foreign=True)
+    return Replay(CounterView(view), *of, is_attached=True)
 
 
 @pytest.mark.parametrize("view", SHEETS)

@@ -64,7 +64,7 @@ def test_many_servers_are_counted_and_long_sentences_are_cut():
 
 
 def test_a_vanished_attached_server_and_a_lab_that_is_down():
-    attached = Replay(events, foreign=True).server("n1", "removed", after=5)
+    attached = Replay(events, is_attached=True).server("n1", "removed", after=5)
     assert entries(attached) != entries(Replay(events).server("n1", "removed", after=5))
     Replay(events, "faults").add(Mark(what="run", text="x")).server("n1", "frozen").check("n1", "frozen")
 

@@ -149,7 +149,7 @@ def test_departed_wildcard_member_joins_nothing():
 
 
 def test_attached_queue_groups_are_joined_by_overlap_within_an_account():
-    run = Replay(queue, foreign=True)
+    run = Replay(queue, is_attached=True)
     for cid, (account, subject) in enumerate([("A", "a.b"), ("A", "a.*"), ("A", "c"), ("B", "a.b")], 1):
         run.add(Conn(client=f"w{cid}", cid=cid, place="n1", account=account))
         run.add(Sub(client=f"w{cid}", sid=1, subject=subject, queue="q"))

@@ -14,8 +14,8 @@ SUBSCRIBE_DENIED = 'Permissions Violation for Subscription to "orders.new"'
 class Journey(Replay):
     """A cluster of n1, n2 and n3 with the client shop on n1."""
 
-    def __init__(self, *of, foreign=False):
-        super().__init__(journey, *of, servers=(), foreign=foreign)
+    def __init__(self, *of, is_attached=False):
+        super().__init__(journey, *of, servers=(), is_attached=is_attached)
         self.add(*(Server(name=name, state="up", cluster="C1") for name in ("n1", "n2", "n3")))
         self.add(Conn(client="shop", no=1, place="n1", account="A"))
 
@@ -70,7 +70,7 @@ def step(kind, **fields):
 def test_empty_view_explains_how_to_trace():
     Replay(journey, servers=()).check("%natslab up")
     Journey("eu.*").check("%nats trace eu.new")
-    Journey(foreign=True).check("--traces")
+    Journey(is_attached=True).check("--traces")
 
 
 def test_delivered_message_shows_every_server_on_its_path():
@@ -153,7 +153,7 @@ def test_a_subscriber_in_another_account_is_named():
 
 
 def test_a_cut_link_is_blamed_in_a_lab_but_not_in_an_attached_system():
-    lab, attached = Journey(), Journey(foreign=True)
+    lab, attached = Journey(), Journey(is_attached=True)
     for replay in (lab, attached):
         replay.subscribe("reader", place="n3").add(Link(a="n1", b="n3", state="cut")).publish().check()
     assert lab.case.column("n3").status == "missed" and mentions(lab.case.loss.evidence, "reader", "cut")

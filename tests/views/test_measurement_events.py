@@ -58,7 +58,7 @@ def test_servers_summary_reports_the_most_urgent_change():
 
 def test_servers_view_explains_missing_reports():
     load(Replay(servers, "n9"), "n1", 0).check("%natslab view servers")
-    Replay(servers, foreign=True).check("--system")
+    Replay(servers, is_attached=True).check("--system")
 
 
 def frames(replay, client, connection, *ops, tls=False, secret="", last=False):
@@ -101,7 +101,7 @@ def test_wire_keeps_only_whole_recent_captures_of_the_chosen_clients():
         len(replay.state.captures) == MAX_CAPTURES
         and replay.state.capture("ann").key == f"capture/{MAX_CAPTURES}"
     )
-    assert Replay(wire, foreign=True).check() == {}
+    assert Replay(wire, is_attached=True).check() == {}
 
 
 def test_servers_charts_have_time_ticks():

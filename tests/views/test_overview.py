@@ -18,7 +18,9 @@ def finding(name, evidence=None, **fields):
 
 
 def shown(*of, **fields):
-    return Replay(overview, *of, foreign=True).snap("overview", Overview(**{"servers": CLUSTER, **fields}))
+    return Replay(overview, *of, is_attached=True).snap(
+        "overview", Overview(**{"servers": CLUSTER, **fields})
+    )
 
 
 def test_no_verdict_draws_nothing():

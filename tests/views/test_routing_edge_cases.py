@@ -99,7 +99,7 @@ def test_imported_delivery_uses_importers_subscription():
 
 
 def test_attached_system_relies_only_on_traces():
-    replay = Replay(routing, foreign=True)
+    replay = Replay(routing, is_attached=True)
     replay.add(
         Hop(id="m", step="in", client="shop", subject="x", place="n1"),
         End(of="trace", id="m", outcome="nobody"),
@@ -253,7 +253,7 @@ def test_mapping_uses_rule_of_the_server_that_applied_it():
 
 
 def test_attached_system_reports_no_trace_mismatch():
-    replay = Replay(routing, foreign=True)
+    replay = Replay(routing, is_attached=True)
     for client, subject in (("left", "x"), ("other", "y")):
         replay.add(Conn(client=client, place="n1"), Sub(client=client, sid=1, subject=subject))
     replay.add(Hop(id="m", step="in", client="shop", subject="x", place="n1"), after=5)

@@ -60,14 +60,14 @@ def test_instances_stop_die_or_fall_silent():
 def test_versions_and_queue_groups_are_compared():
     old = [stats(name, num_requests=30, processing_time=30 * 10**6) for name in ("a", "b")]
     new = stats("c", "2.0.0", num_requests=20, processing_time=10**9)
-    replay = Replay(services, foreign=True).snap("services", {"instances": [*old, new]})
+    replay = Replay(services, is_attached=True).snap("services", {"instances": [*old, new]})
     marks = replay.check("2.0.0", "1.0.0")
     assert [mark.runs[0][0] for key, mark in marks.items() if key.endswith("/share")] == ["75 %", "25 %"]
     replay.snap("services", {"instances": [*old, new, stats("d", queue_group="other")]}).check("tea.get")
 
 
 def test_an_instance_without_statistics_offers_to_ask_for_them():
-    replay = Replay(services, foreign=True)
+    replay = Replay(services, is_attached=True)
     replay.check("$SRV.STATS")
     assert "instance/1/ask" in replay.add(Sub(client="far", sid=1, subject="$SRV.STATS.tea.x")).check(
         "$SRV.STATS"

@@ -36,7 +36,7 @@ def levels(lane):
 def test_no_reader_is_behind():
     state = slow.start(())
     assert not check(slow, state).marks
-    state.foreign = True
+    state.is_attached = True
     assert not check(slow, state).marks
 
 

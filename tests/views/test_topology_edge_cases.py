@@ -143,7 +143,7 @@ def test_a_name_that_matches_nothing_is_shown():
 
 
 def test_an_attached_system_shows_what_its_servers_report():
-    replay = Replay(topology, servers=(), foreign=True)
+    replay = Replay(topology, servers=(), is_attached=True)
     replay.add(
         *(Server(name=name, state="up", version="2.15.1", cluster="C1") for name in ("n1", "n2", "n3"))
     )

@@ -8,7 +8,7 @@ from tests.views.replay import Replay
 
 
 def attached(view, *of):
-    return Replay(view, *of, foreign=True)
+    return Replay(view, *of, is_attached=True)
 
 
 def connect(replay, cid, client, subject="", group="", account="A"):

@@ -22,7 +22,7 @@ def signed(replay, account=TEAM, *users):
 
 def test_empty_states_have_distinct_summaries():
     texts = set()
-    for replay in (Replay(trust), Replay(trust, foreign=True), signed(Replay(trust, "NOPE"), TEAM, JOE)):
+    for replay in (Replay(trust), Replay(trust, is_attached=True), signed(Replay(trust, "NOPE"), TEAM, JOE)):
         assert replay.check() == {}
         texts.add(trust.describe(replay.state))
     assert len(texts) == 3

@@ -82,7 +82,7 @@ class Dashboard:
     def draw(self, board: Scene) -> Scene:
         """Return a scene with all charts, with the header of `board`, the alerts view's scene."""
         scene = Scene(view="dashboard", title="Dashboard", height=446, sources=board.sources)
-        scene.lab, scene.servers, scene.foreign = board.lab, board.servers, board.foreign
+        scene.lab, scene.servers, scene.is_attached = board.lab, board.servers, board.is_attached
         times = [t for t, _ in self._points(PANELS["Servers"][0])]
         span = max(1, times[-1] - times[0])
         scene.sentence = [(f"Totals across all servers for the last {format_elapsed(span)}.", "")]

@@ -28,7 +28,7 @@ def describe(state: State) -> tuple[str, str]:
     """
     if not state.exports and (offline := describe_outage(state)):
         return offline, ""
-    if state.foreign:
+    if state.is_attached:
         return (
             "Traffic between accounts can only be shown for a lab.",
             "To follow a single message on this system: %nats trace SUBJECT",

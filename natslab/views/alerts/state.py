@@ -96,7 +96,7 @@ def fold(state: State, event: Event) -> None:
                 _apply_threshold(row, state.thresholds[reading.name], event.t)
             _add_point(row, event.t)
             _update_episode(state, row, event.t)
-    elif isinstance(event, Snap) and event.what == "overview" and state.foreign:
+    elif isinstance(event, Snap) and event.what == "overview" and state.is_attached:
         state.troubles = [finding.name for finding in msgspec.convert(event.data, Overview).problems]
     elif not state.rows:
         return

@@ -160,7 +160,7 @@ def _handle_server(state: State, event: Server) -> None:
     verb: str = event.state
     if event.state == "up":
         verb = {"down": "again", "frozen": "goes on", "removed": "again"}.get(previous, "up")
-    elif event.state == "removed" and state.foreign:
+    elif event.state == "removed" and state.is_attached:
         verb = "no longer reported"
     note = event.version if verb == "up" else event.why
     add_entry(state, event, "server", verb, name, places=[name], note=note, names=[event.cluster])
@@ -202,7 +202,7 @@ def _handle_connection(state: State, event: Conn) -> None:
 
     A closed client is forgotten. A connection after a lost one is reported as "moved".
     """
-    if event.account in ("SYS", "LAB") and not state.foreign:
+    if event.account in ("SYS", "LAB") and not state.is_attached:
         return
     previous = state.clients.get(event.client, ("", ""))[1]
     verb = {"open": "connected", "lost": "lost", "closed": "closed"}[event.state]

@@ -34,7 +34,7 @@ Lines = list[list[Run]]
 def draw(state: State) -> Scene:
     """Return the scene: the newest entries on a time axis, with lanes that show their servers."""
     scene = blank_scene(
-        state, "events", TITLE, REPORT_SOURCES if state.foreign else SOURCES, *describe(state)
+        state, "events", TITLE, REPORT_SOURCES if state.is_attached else SOURCES, *describe(state)
     )
     scene.width = state.width
     cols = column_positions(state)

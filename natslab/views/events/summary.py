@@ -34,7 +34,7 @@ def describe(state: State) -> tuple[str, str]:
     if not shown:
         if describe_outage(state):
             return describe_outage(state), "Events appear here once a server is running."
-        if state.foreign:
+        if state.is_attached:
             return (
                 "No matching changes were reported." if state.of else "No changes were reported.",
                 POLLING_NOTE,
@@ -52,7 +52,7 @@ def describe(state: State) -> tuple[str, str]:
     headline = format_sentence(notable[-1])
     if len(headline) > SENTENCE:
         headline = f"{headline[: SENTENCE - 2].rstrip()}…"
-    if state.foreign:
+    if state.is_attached:
         return headline, POLLING_NOTE
     return headline, _describe_cause(notable[-1]) or _describe_counts(state)
 

@@ -18,7 +18,7 @@ def fold(state: State, event: events.Event) -> None:
         traffic.reset_counts(state)
     _report_cluster_change(state, event)
     fold_common(state, event)
-    if state.foreign:
+    if state.is_attached:
         return
     if len(state.servers) > 1 or type(event) is events.Server:
         fold_raft(state.raft, event)

@@ -22,7 +22,7 @@ def draw(state: State, options: Options = DEFAULTS) -> Scene:
     """Return the picture: senders, servers and receivers, and the messages between them."""
     scene = blank_scene(state, "flow", TITLE, SOURCES, *describe(state, options))
     scene.width = state.width
-    if state.foreign:
+    if state.is_attached:
         return scene
     state = select_present(state) if options.is_live_system else state
     plan = make_plan(state, options)

@@ -185,7 +185,7 @@ def describe(state: State, options: Options = DEFAULTS) -> tuple[str, str]:
 
 
 def _choose_text(state: State, options: Options) -> tuple[str, str]:
-    if state.foreign:
+    if state.is_attached:
         return "The flow view is available only in a lab.", "To see this system: %natslab view overview"
     if outage := describe_outage(state):
         return outage, ""
@@ -400,7 +400,7 @@ def _describe_wiring(state: State, options: Options, channels: list[Channel]) ->
 def table(state: State) -> Table:
     """Return a row for each channel, between the rows of its senders and its receivers."""
     result = Table(["part", "kind", "sent", "received", "dropped", "state"], [], [])
-    if state.foreign:
+    if state.is_attached:
         return result
 
     def add(

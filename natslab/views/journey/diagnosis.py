@@ -72,7 +72,7 @@ def _diagnose_traced(state: State, message: Message) -> Case:
         case.gap = case.gap or "its trace is not complete yet"
     if not case.gap and not message.error and not message.lost:
         _explain_absent(state, case, message)
-    if case.losses and not case.told and not message.reply and not state.foreign:
+    if case.losses and not case.told and not message.reply and not state.is_attached:
         case.told = "received no error"
     case.columns = [c for root in case.columns if not root.parent for c in _order_columns(case, root)]
     return case
@@ -206,7 +206,7 @@ def _explain_absent(state: State, case: Case, message: Message) -> None:
         server = state.places.get(v.sub.client, "")
         if v.matched and (refusal := state.refusals.get(v.sub.key)):
             _blame_subscription(state, case, v.sub.client, refusal)
-        elif state.foreign:
+        elif state.is_attached:
             continue  # it may have unsubscribed since the last report
         elif v.matched and server and server not in visited and v.sub.queue not in served:
             _blame_unreached(state, case, message, v, server)
@@ -319,7 +319,7 @@ def _blame_no_interest(state: State, case: Case, message: Message, absent: list[
         reason = f"the SUB from {short_name(unflushed)} had not arrived"
         advice = "A client buffers its SUB. Call flush() after subscribing, before another client publishes."
         _place_listener(state, case, Listener(unflushed, "lost", "not flushed"))
-    elif not state.foreign and (missed := next((v for v in absent if v.differs), None)):
+    elif not state.is_attached and (missed := next((v for v in absent if v.differs), None)):
         case.gap = f"{short_name(missed.sub.client)} was subscribed, but is not in the trace"
         return
     elif ended:
@@ -331,7 +331,7 @@ def _blame_no_interest(state: State, case: Case, message: Message, absent: list[
         evidence += f" The closest is {sub.client}'s subscription to {sub.subject}."
         advice = "If you meant that subject, check both for a typo."
         _place_listener(state, case, Listener(sub.client, "passed", f"subscribed to {sub.subject}"))
-    elif late and not state.foreign:
+    elif late and not state.is_attached:
         _place_listener(state, case, Listener(late[0].client, "passed", "subscribed later"))
     case.add_loss(
         Loss(case.columns[-1].server, "interest", reason, evidence, advice), "no subscriber for", subject

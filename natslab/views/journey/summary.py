@@ -26,7 +26,7 @@ VERDICT_LABELS = {"guilty": "the cause", "cleared": "ruled out", "unknown": "unk
 def summarize(state: State, case: Case | None) -> tuple[str, str]:
     """Return the headline and note for a diagnosis, or a hint on how to trace if `case` is None."""
     if case is None:
-        if state.foreign:
+        if state.is_attached:
             note = "For a dry run: %nats trace SUBJECT. For real messages: %natslab attach … --traces SUBJECT"
             return "natslab has not received any traces from this system yet.", note
         if not state.servers:

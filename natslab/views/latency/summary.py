@@ -35,7 +35,7 @@ def describe(state: State) -> tuple[str, str]:
     if not runs and state.total:
         return "No run matches that number or label.", "To show all runs: %natslab view latency"
     if not runs:
-        hint = "" if state.foreign else "To run a benchmark: %nats bench js pub sync foo --create"
+        hint = "" if state.is_attached else "To run a benchmark: %nats bench js pub sync foo --create"
         return describe_outage(state) or "No benchmarks have been run.", hint
     tails = sorted((run.percentiles["p99"], number) for number, run in runs.items() if run.percentiles)
     note = "Results vary between machines and from run to run."

@@ -49,7 +49,7 @@ def fold(state: State, event: Event) -> None:
     For an attached NATS, update only the shared fields and `state.traffic`.
     """
     fold_common(state, event)
-    if state.foreign:
+    if state.is_attached:
         state.traffic.fold(event)
         return
     state.unobserved.fold(event)

@@ -34,7 +34,7 @@ def draw(state: State) -> Scene:
 
     For an attached NATS, return a bar chart of the servers' counters instead.
     """
-    if state.foreign:
+    if state.is_attached:
         return build_chart(state).to_scene(state, "queue", TITLE)
     sentence, note = describe(state) if state.detail else describe_simply(state)
     scene = blank_scene(state, "queue", TITLE, SOURCES, sentence, note)

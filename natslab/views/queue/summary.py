@@ -60,7 +60,7 @@ def describe(state: State) -> tuple[str, str]:
 
     Without groups they say so; for an attached NATS they summarise the counter chart.
     """
-    if state.foreign:
+    if state.is_attached:
         return build_chart(state).summary
     groups = list(state.groups.values())
     if not groups:
@@ -352,7 +352,7 @@ def _count_missing(state: State, group: Group) -> int:
 
 def table(state: State) -> Table:
     """Return the table: a row per group, member and plain subscriber; a counter table if attached."""
-    if state.foreign:
+    if state.is_attached:
         return build_chart(state).table()
     result = Table(
         columns=["group", "member", "messages", "lost", "expected share", "notes"], rows=[], keys=[]

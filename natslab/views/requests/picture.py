@@ -27,7 +27,7 @@ REASON_WIDTH = 188.0  # pixels for the text on the left
 
 def draw(state: State) -> Scene:
     """Return the sequence diagram of recent requests; for an attached NATS, a chart of inbox counters."""
-    if state.foreign:
+    if state.is_attached:
         return build_chart(state).to_scene(state, "requests", TITLE)
     scene = blank_scene(state, "requests", TITLE, SOURCES, timed_headline(state), describe(state)[1])
     scene.width, scene.controls = state.width, _controls(state)

@@ -167,10 +167,10 @@ def fold(state: State, event: Event) -> None:
     fields and `state.traffic`.
     """
     fold_common(state, event)
-    if not state.foreign:
+    if not state.is_attached:
         state.unobserved.fold(event)
         state.strangers = bool(state.unobserved)
-    if state.foreign:
+    if state.is_attached:
         state.traffic.fold(event)
     elif isinstance(event, Pub):
         _on_pub(state, event)

@@ -44,7 +44,7 @@ def describe(state: State) -> tuple[str, str]:
 
     For an attached NATS they summarise the counter chart.
     """
-    if state.foreign:
+    if state.is_attached:
         return build_chart(state).summary
     if not state.total:
         return _describe_empty(state)
@@ -189,7 +189,7 @@ def table(state: State) -> Table:
 
     It has no rows before the first request. For an attached NATS, return the counter chart's table.
     """
-    if state.foreign:
+    if state.is_attached:
         return build_chart(state).table()
     result = Table(
         columns=["request", "subject", "from", "outcome", "responders", "replies", "ignored"],

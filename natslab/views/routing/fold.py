@@ -60,7 +60,7 @@ def fold(state: State, event: Event) -> None:
     Any event may also expire the oldest pending trace. For an attached NATS, `state.traffic` is updated too.
     """
     fold_common(state, event)
-    if state.foreign:
+    if state.is_attached:
         state.traffic.fold(event)
     if state.pending:
         _expire_pending(state, event.t)
@@ -90,7 +90,7 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Deliver) and event.seq > state.streams.get(event.stream, Stream()).last:
         # A stream in memory reports what it has stored only when it is polled.
         _on_store(state, Store(stream=event.stream, subject=event.subject, seq=event.seq))
-    if not state.foreign:
+    if not state.is_attached:
         state.unobserved.fold(event)
         fold_readers(state, event)
 
@@ -134,7 +134,7 @@ def _on_sub(state: State, event: Sub) -> None:
             queue=event.queue,
             limit=event.limit,
             told=placeholder.told if placeholder else 0,
-            is_external=state.foreign or event.source == "monitor",
+            is_external=state.is_attached or event.source == "monitor",
             spans=[(placeholder.spans[0][0] if placeholder else event.n, 0)],
             since=event.t,
             unconfirmed=event.source == "clients",
@@ -298,7 +298,7 @@ def _on_hop(state: State, event: Hop) -> None:
         index_key = f"{event.client} {event.sub} {event.queue}"
         keys = state.asked.get(index_key, [])
         # A trace can come long after its subscription ended; the client has counted that delivery already.
-        if not keys and index_key not in state.forgotten and (state.foreign or len(state.subs) < 1000):
+        if not keys and index_key not in state.forgotten and (state.is_attached or len(state.subs) < 1000):
             # An external client, known only from the trace.
             placeholder = Subscription(
                 client=event.client,
@@ -654,7 +654,7 @@ def _on_snapshot(state: State, event: Snap) -> None:
             state.republishes[name] = template_pattern(str(republish.get("dest") or ">"))
     elif event.what == "traffic":
         _on_traffic(state, event)
-    elif event.what == "connz" and not state.foreign:
+    elif event.what == "connz" and not state.is_attached:
         for conn in event.data.get("connections") or []:
             client = str(conn.get("client", ""))
             for report in conn.get("subscriptions") or []:

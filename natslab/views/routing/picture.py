@@ -44,14 +44,14 @@ def draw(state: State) -> Scene:
 
     For an attached NATS the counter chart is added below, or is the whole scene if nothing was traced.
     """
-    if state.foreign and not state.messages:
+    if state.is_attached and not state.messages:
         return build_chart(state).to_scene(state, "routing", TITLE)
     shown = select_shown(state)
     sources = SOURCES if len(state.servers) < 2 else SOURCES.replace("server's", "servers'")
     scene = blank_scene(
         state, "routing", TITLE, sources if shown.burst is None else "counted by the lab's clients"
     )
-    if not (state.detail or state.foreign or shown.differs):
+    if not (state.detail or state.is_attached or shown.differs):
         fill_scene(scene, state, shown, _box_title(state, shown))
         return scene
     plan = build_plan(state, shown)
@@ -103,7 +103,7 @@ def draw(state: State) -> Scene:
         if rule.applied and rule.weighted and rule.last is not None
         for n in (10, 100)
     ]
-    if state.foreign:
+    if state.is_attached:
         build_chart(state).draw(scene, scene.height - 8)
     return scene
 
@@ -140,7 +140,7 @@ def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str,
     subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscriptions yet"
     if state.unobserved and not shown.verdicts:
         subs_title = "none seen"
-    if state.foreign:
+    if state.is_attached:
         pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
     marks.label("head/pubs", 24, y, pubs_title, "t11 ink3", max_width=at.box - 24 if at is SLIM else 0)
@@ -355,7 +355,7 @@ def _draw_publishers(
                 f"{title} published {pluralize(publisher.count, 'message')}, most recently to "
                 f"{sanitize_text(subject)}."
             )
-            if state.foreign:
+            if state.is_attached:
                 tooltip = f"{title}: its last traced message went to {sanitize_text(subject)}."
             elif shown.unreported and active:
                 second, tooltip = _wrap_subject(shown.subject, plan.at.pub - 33), describe_arrival(state)[0]
@@ -366,7 +366,9 @@ def _draw_publishers(
         else:
             others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
             title, second = f"×{len(others)} more", [""]
-            sent = pluralize(sum(p.count for p in others), "traced message" if state.foreign else "message")
+            sent = pluralize(
+                sum(p.count for p in others), "traced message" if state.is_attached else "message"
+            )
             tooltip = f"{pluralize(len(others), 'more publisher')}: {sent}."
         pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, active))
         room = plan.at.pub - 33

@@ -281,7 +281,7 @@ class State(ViewState, kw_only=True):
     @property
     def most_hops(self) -> int:
         """The most hops kept per message; higher for an attached NATS (more subscribers, fewer traces)."""
-        return 8 * MAX_HOPS if self.foreign else MAX_HOPS
+        return 8 * MAX_HOPS if self.is_attached else MAX_HOPS
 
     @property
     def last(self) -> Message | None:

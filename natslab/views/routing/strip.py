@@ -35,7 +35,7 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
         verdict = ""
     elif message.torn:
         verdict = "is incomplete"
-    elif state.foreign:  # subscriptions may be outdated, so they are not compared
+    elif state.is_attached:  # subscriptions may be outdated, so they are not compared
         verdict = "" if len(message.hops) < state.most_hops else "is too long to store"
     elif shown.missed:
         verdict = "is as expected on the servers it reached"

@@ -107,7 +107,7 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
     if message.outcome == "lost":
         return [subject, (" was dropped by a subject mapping.", "")]
     verb = "would reach" if message.dry else "reached"
-    if state.foreign and not shown.there:
+    if state.is_attached and not shown.there:
         return [subject, (f" {verb} no subscriptions.", "")]
     if not shown.reached and message.stored_in:
         return [subject, (f" was stored in {_list_streams(message.stored_in)}.", "")]
@@ -184,7 +184,7 @@ def _describe_consumers(shown: Shown, burst: Burst) -> list[str]:
 def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list[Run]:
     """Return headline runs that say how many subscriptions the subject reached, and which."""
     if not shown.there:
-        may_have_some = state.of or shown.verdicts or state.unobserved or state.foreign
+        may_have_some = state.of or shown.verdicts or state.unobserved or state.is_attached
         cause = "" if may_have_some else ", because there are no subscriptions"
         return [subject, (f" {verb} no subscribers{cause}.", "")]
     unknown = shown.unknown
@@ -368,7 +368,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
                 pieces.append([(f"No core subscriber received it, but {copy}.", "")])
         elif message.dry or message.torn or isolated or unflushed:
             pass
-        elif state.foreign:  # a trace does not say whether it was a request
+        elif state.is_attached:  # a trace does not say whether it was a request
             pieces.append([("Its trace lists no recipients.", "")])
         elif missed := next((v for v in shown.verdicts if v.matched and v.why), None):
             pieces.append(
@@ -428,7 +428,7 @@ def describe(state: State) -> tuple[str, str]:
 
     For an attached NATS without traced messages, they summarise the counter chart.
     """
-    if state.foreign and not state.messages:
+    if state.is_attached and not state.messages:
         return build_chart(state).summary
     shown = select_shown(state)
     return "".join(t for t, _ in build_headline(state, shown)), "".join(
@@ -441,7 +441,7 @@ def table(state: State) -> Table:
 
     For an attached NATS the servers' counters are appended, or are the whole table if nothing was traced.
     """
-    if state.foreign and not state.messages:
+    if state.is_attached and not state.messages:
         return build_chart(state).table()
     shown = select_shown(state)
     plan = build_plan(state, shown)
@@ -494,7 +494,7 @@ def table(state: State) -> Table:
             mapping = f"{rule.source} ⇒ {branch.to or 'dropped'}"
             rows.append(["(mapping)", mapping, "", "", format_int(branch.seen), rule.format_share(branch)])
             keys.append(rule.key)
-    if state.foreign:
+    if state.is_attached:
         counted = build_chart(state).table()
         rows += [
             [detail, name, "", "", total, f"{rate} per second"] for name, detail, rate, total in counted.rows

@@ -179,7 +179,7 @@ def _select_core(state: State) -> Shown:
     subs = [s for s in state.subs.values() if not state.hides(s.subject) and state.concerns(s.subject)]
     if chosen is None and state.arrival.n > max(state.burst.n, message.n if message else 0):
         return _select_arrival(state, subs, hidden)
-    if message is not None and state.foreign:  # there may be thousands: keep the matching ones
+    if message is not None and state.is_attached:  # there may be thousands: keep the matching ones
         candidates = build_verdicts(state, message, _matching_subs(message, subs))
         complete = len(message.hops) < state.most_hops  # a truncated trace cannot show who was missed
         return Shown(message, None, message.subject, [v for v in candidates if v.got or complete], 0)
@@ -327,7 +327,7 @@ class _Trace:
         onward = {h.hop for h in hops if h.step == "egress" and h.via in LINKS and not h.error}
         reported = {h.hop for h in hops if h.step == "in" and h.hop}
         self.complete = (
-            onward <= reported and len(hops) < state.most_hops and not message.torn and not state.foreign
+            onward <= reported and len(hops) < state.most_hops and not message.torn and not state.is_attached
         )
 
     def judge(self, sub: Subscription, hop: Hop | None) -> Verdict:
@@ -376,7 +376,7 @@ class _Trace:
 
     def _explain_absence(self, v: Verdict) -> None:
         """Set `why` for a subscription that did not exist when the message was published."""
-        if self.state.foreign:
+        if self.state.is_attached:
             v.why = [("reported later", "")]
         else:
             v.why = [("was not subscribed" if v.sub.spans[0][0] < self.message.n else "subscribed later", "")]
@@ -387,7 +387,7 @@ class _Trace:
         place = state.places.get(sub.client, "")
         if sub.client in state.mqtt:
             v.unknown, v.why = True, [("MQTT is not traced", "")]
-        elif state.foreign and not sub.queue:
+        elif state.is_attached and not sub.queue:
             v.why = [("not in the trace", "")]  # it may have left since the last report
         elif len(state.servers) > 1 and not sub.queue and place and place not in self.visited:
             v.missed, v.why = place, [(f"did not reach {place}", "")]

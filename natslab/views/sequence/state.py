@@ -121,7 +121,7 @@ def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> Non
     """Apply one event to `state`, adding its steps in order of time and keeping at most `max_steps`."""
     was = state.servers.get(event.name) if isinstance(event, events.Server) else None
     fold_common(state, event)
-    if state.foreign:
+    if state.is_attached:
         return
     was_running = was in ("up", "lame duck")
     if isinstance(event, events.Server) and event.state in ("down", "frozen") and was_running and event.why:

@@ -18,7 +18,7 @@ _DIRECT = "Messages of clients that connect directly are not shown; see %natslab
 
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (the fault, the first difference or the latest step) and the note."""
-    if state.foreign:
+    if state.is_attached:
         return "Sequence diagrams are available only in a lab.", ""
     comparison = _describe_comparison(state)
     if state.faults:

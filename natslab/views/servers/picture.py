@@ -132,7 +132,7 @@ def _draw_chart(pen: Pen, state: State, name: str, column: _Column) -> None:
         pen.path(f"{field}/restarts", bars, "edge retry", 2)
     points = [point for point in state.points(name, field) if point[0] >= column.begin]
     typical = median([b[0] - a[0] for a, b in pairwise(points)] or [0])
-    interval = max(30.0 if state.foreign else _LAB_INTERVAL, typical)
+    interval = max(30.0 if state.is_attached else _LAB_INTERVAL, typical)
     d, last_t = "", float("-inf")
     for t, value in points:
         pos = f"{column.x(t):.1f} {column.y(value):.0f}"

@@ -53,7 +53,7 @@ def describe(state: State) -> tuple[str, str]:
         if state.of and state.servers and not state.servers.keys() & set(state.of):
             return "No server has that name.", "To show all servers: %natslab view servers"
         hint = "This data requires the system account: %natslab attach CONTEXT --system CONTEXT"
-        return describe_outage(state) or "No server has reported its load.", hint if state.foreign else ""
+        return describe_outage(state) or "No server has reported its load.", hint if state.is_attached else ""
     note = (
         "The figures include traffic between servers and natslab's own connections and monitoring requests."
     )

@@ -55,7 +55,7 @@ def draw(state: State) -> Scene:
         state,
         "services",
         TITLE,
-        "from service stats" if state.foreign else SOURCES,
+        "from service stats" if state.is_attached else SOURCES,
         *summary.describe(state),
     )
     scene.width = state.width

@@ -64,7 +64,7 @@ def describe(state: State) -> tuple[str, str]:
     services = select_services(state)
     if not services:
         nothing = "No matching service was found." if state.of else "No services were found."
-        if state.foreign:
+        if state.is_attached:
             return (
                 nothing,
                 "Services are found through $SRV.STATS in their account. For plain responders: %natslab "
@@ -100,7 +100,7 @@ def describe(state: State) -> tuple[str, str]:
 
 def _stats_hint(state: State, instances: list[Instance]) -> str:
     """Return a hint about $SRV.STATS access if an external system's instances have no stats, else ""."""
-    if state.foreign and not endpoints_of(instances):
+    if state.is_attached and not endpoints_of(instances):
         return "Reading their stats requires a user in their account who may send requests to $SRV.STATS."
     return ""
 

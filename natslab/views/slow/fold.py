@@ -84,7 +84,7 @@ def _add_sample(state: State, lane: Lane, new: Sample) -> None:
         if new.waiting == last.waiting and not (new.dropped or lane.cut):
             return
         # An external system is polled too rarely to infer that the old level held.
-        if held - last.t > POLL_INTERVALS[lane.where] / 2 and not state.foreign:
+        if held - last.t > POLL_INTERVALS[lane.where] / 2 and not state.is_attached:
             if not lane.peak:
                 lane.samples.clear()  # the time it spent empty is irrelevant
             lane.samples.append(last._replace(t=held, dropped=0, held=True))

@@ -25,7 +25,7 @@ MAX_LIMIT_RATIO = 20  # a limit more than this many times the peak is not drawn 
 def draw(state: State) -> Scene:
     """Return the scene: a tank with its name and figures for each shown lane, on a shared time axis."""
     scene = blank_scene(
-        state, "slow", TITLE, REPORT_SOURCES if state.foreign else SOURCES, *summary.describe(state)
+        state, "slow", TITLE, REPORT_SOURCES if state.is_attached else SOURCES, *summary.describe(state)
     )
     scene.width = state.width
     lanes = select_lanes(state)
@@ -35,7 +35,7 @@ def draw(state: State) -> Scene:
     axis = Axis(
         (s.t for lane in lanes for s in lane.samples),
         *((184, 640) if wide else (24, 456)),
-        LONG_PAUSE if state.foreign else PAUSE,
+        LONG_PAUSE if state.is_attached else PAUSE,
     )
     y = TOP
     for lane in lanes:

@@ -113,7 +113,7 @@ def describe(state: State) -> tuple[str, str]:
             "One appears here when messages queue up for it in the client library, on the server or "
             "in a stream."
         )
-        if state.foreign:
+        if state.is_attached:
             note = (
                 "Servers report only their own backlogs. Messages pending in a client library are not "
                 "visible."

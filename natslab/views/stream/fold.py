@@ -58,7 +58,7 @@ def fold(state: State, event: Event) -> None:
             record_change(state, "removed")
     elif isinstance(event, Snap):
         _on_snapshot(state, event)
-    elif isinstance(event, Server) and event.state == "down" and not (state.foreign or event.cluster):
+    elif isinstance(event, Server) and event.state == "down" and not (state.is_attached or event.cluster):
         for stream in list(state.streams.values()):
             if stream.exists and stream.limits.storage == "memory" and len(state.servers) == 1:
                 stream.again = True

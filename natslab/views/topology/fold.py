@@ -143,7 +143,7 @@ def _handle_connection(state: State, event: Conn) -> None:
 
     In a lab, ignore the internal accounts and new clients above MAX_CLIENTS.
     """
-    if event.account in INTERNAL_ACCOUNTS and not state.foreign:
+    if event.account in INTERNAL_ACCOUNTS and not state.is_attached:
         return
     client = state.clients.get(event.client)
     if event.state == "closed":
@@ -151,7 +151,7 @@ def _handle_connection(state: State, event: Conn) -> None:
             state.change = "clients disconnect"
         return
     if client is None:
-        if len(state.clients) >= MAX_CLIENTS and not state.foreign:  # polling has its own limit
+        if len(state.clients) >= MAX_CLIENTS and not state.is_attached:  # polling has its own limit
             return
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
     if event.state != "lost":  # a loss belongs to the step of the fault that caused it
@@ -242,7 +242,7 @@ def _handle_snapshot(state: State, event: Snap) -> None:
         if event.place in state.nodes:
             state.nodes[event.place].says = str((data.get("cluster") or {}).get("name", ""))
             state.nodes[event.place].leafnodes = _get_int(data, "leafnodes")
-    elif event.what == "overview" and state.foreign:
+    elif event.what == "overview" and state.is_attached:
         troubles = msgspec.convert(data, Overview).problems
         rules = ("route down", "gateway down", "leafnode down")
         state.broken_links = sorted({finding.server for finding in troubles if finding.rule in rules})

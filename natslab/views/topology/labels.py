@@ -50,7 +50,7 @@ def panel_notes(topo: Seen, group: Group) -> list[str]:
         if group.leaf:
             hub = hub_of(topo, group)
             dials = [f"connects to {sanitize_text(hub.name)}"] if hub is not None else []
-            if topo.state.foreign and not group.nodes[0].version:  # known only from its link
+            if topo.state.is_attached and not group.nodes[0].version:  # known only from its link
                 return ["not reporting", *dials]
             return ["leafnode" if group.domain else "no domain", *dials]
         version = group.nodes[0].version

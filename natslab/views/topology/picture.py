@@ -88,7 +88,9 @@ def _draw_captions(topo: Seen) -> list[Text]:
         "rest": rest and f"Not shown: {rest}",
         "leader": any(map(topo.leads, topo.groups)) and "L marks JetStream's meta leader.",
         "clients": topo.count and "Dots are clients" + ("; a hollow one is reconnecting." if lost else "."),
-        "hint": topo.state.mode == "live" and not topo.state.foreign and f"Click {targets} to cause a fault.",
+        "hint": topo.state.mode == "live"
+        and not topo.state.is_attached
+        and f"Click {targets} to cause a fault.",
     }
     shown = [(key, str(text)) for key, text in lines.items() if text]
     top, max_width = topo.plan.bottom + 24, topo.plan.right - LABELS
@@ -118,7 +120,7 @@ def _draw_row_labels(topo: Seen) -> list[Mark]:
     clients_text, summary = pluralize(count, "client"), format_totals(topo)
     title = f"{clients_text[0].upper()}{clients_text[1:]} in your account."
     title += " The lab's own two connections are not shown."
-    if topo.state.foreign:
+    if topo.state.is_attached:
         title = f"{clients_text} visible with these credentials. natslab's own connections are not shown."
     if not topo.plan.labels:
         return [

@@ -30,7 +30,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
         return f"There is no server or cluster named {short_name(state.of[0], 30)}.", describe_available(
             state
         )
-    if state.foreign:
+    if state.is_attached:
         return _describe_external(topo)
     if describe_outage(state):
         return describe_outage(state), _recovery_hint(topo)

@@ -157,7 +157,7 @@ def _total_notes(topo: Seen) -> Iterator[str]:
     connected = sum(w.there for w in routes)
     size = len(clusters[0].nodes) if len(clusters) == 1 else 0
     # Only the system account's VARZ shows the routes of an external system.
-    routes_known = not topo.state.foreign or topo.state.has_varz
+    routes_known = not topo.state.is_attached or topo.state.has_varz
     if routes_known and connected < size * (size - 1) // 2:
         yield f"{connected} of {size * (size - 1) // 2} routes"
     if blocked:

@@ -31,7 +31,7 @@ def format_fault(fault: Fault) -> str:
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on what is broken and a note with its fix; without an operator, the last login."""
-    if state.foreign:
+    if state.is_attached:
         return (
             "This view is not available for an attached NATS system.",
             "It needs the system's configuration and JWTs.",

@@ -21,7 +21,7 @@ def describe(state: State) -> tuple[str, str]:
 
     Without captures, or for an attached NATS, say why there is none.
     """
-    if state.foreign:
+    if state.is_attached:
         return "Only clients in a lab can be tapped.", ""
     if not state.shown:
         return (
