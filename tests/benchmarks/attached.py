@@ -27,14 +27,14 @@ from natslab.operations.survey.source import POLL_INTERVAL
 from natslab.tape.journal import encode_event
 from natslab.views._contract import list_views
 from tests.benchmarks.measure import Row, at_most, child, middle
-from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.external_nats import PASSWORD, ExternalNats
 
 SERVERS, STREAMS = 5, 500
 ROUNDS = 10  # polls in which every consumer changes; they fill the tape's memory
 BATCH = 10  # polls per sample: a single poll is lost in the noise of the servers' GC
 
 
-async def _fill(shop: Foreign, streams: int) -> None:
+async def _fill(shop: ExternalNats, streams: int) -> None:
     js = (await shop.connect("maker")).jetstream(timeout=2)
     room = asyncio.Semaphore(16)
 
@@ -54,13 +54,13 @@ async def _fill(shop: Foreign, streams: int) -> None:
 
 
 @contextlib.contextmanager
-def large(streams: int) -> Iterator[Foreign]:
+def large(streams: int) -> Iterator[ExternalNats]:
     """Run an external cluster with `streams` streams, each with ten consumers and two connections."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="natslab-bench-")))
-        shop = stack.enter_context(Foreign(folder, SERVERS))
+        shop = stack.enter_context(ExternalNats(folder, SERVERS))
         loop.run(_fill(shop, streams))
         for n in range(2 * streams):
             address = ("127.0.0.1", shop.ports[f"e{n % SERVERS + 1}"])

@@ -23,7 +23,7 @@ from natslab.loop import loop
 from natslab.loop import run as run_on_loop
 from tests.benchmarks.measure import ROOT, Row, at_most, environment
 from tests.course.classroom.own_servers import OwnServers
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 
 LEARNERS = 300
 ROUNDS = 10

@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.browser.jupyter import FLAGS, open_notebook, running
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.plugins.missing_programs import require
 
 CULLING = tuple(

@@ -7,7 +7,7 @@ import pytest
 from natslab.clients.address import parse_addresses
 from natslab.commands.lab.attach import _target_flag
 from natslab.errors import ClientError
-from tests.kit.foreign import go
+from tests.kit.external_nats import go
 from tests.kit.systems import posix_only
 
 

@@ -14,7 +14,7 @@ from natslab.clients.reports import AccountInfo, Connections, Healthz, Jsz, Load
 from natslab.loop import run
 from natslab.servers.process import releases
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, go, until
 from tests.kit.standalone import Standalone
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
@@ -76,7 +76,7 @@ def sent_fields(value, raw):
 
 def read_cluster(folder, program):
     """Yield reports of a cluster with a replicated stream, before and after it loses a server."""
-    with Foreign(folder, servers=3, program=program) as shop:
+    with ExternalNats(folder, servers=3, program=program) as shop:
         admins = {name: run(shop.connect(on=name, user="admin")) for name in shop.ports}
         app = run(shop.connect())
 
@@ -240,7 +240,7 @@ def test_who_leads(clustered, replicas, cluster, leads):
 
 @pytest.mark.slow
 def test_a_standalone_server_leads_its_streams_and_consumers(tmp_path):
-    with Foreign(tmp_path) as shop:
+    with ExternalNats(tmp_path) as shop:
         app, admin = (f"--server {shop.url(user)}" for user in ("app", "admin"))
         go(f"stream add S --subjects s --defaults {app}")
         go(f"consumer add S C --pull --defaults {app}")

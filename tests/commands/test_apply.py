@@ -17,7 +17,7 @@ from natslab.commands.deploy import server_rules
 from natslab.commands.deploy.nack_resources import parse_resources
 from natslab.errors import CommandError
 from natslab.runtime.lab import Lab
-from tests.kit.foreign import Foreign
+from tests.kit.external_nats import ExternalNats
 from tests.kit.nack import EVERY_FIELD, resource, resources
 from tests.kit.refusals import refused
 from tests.kit.standalone import Standalone
@@ -457,7 +457,7 @@ def test_terminal_reads_a_pipe(go: Bench) -> None:
 @pytest.mark.slow
 def test_attached_system_is_changed_only_with_force(tmp_path: Path) -> None:
     body = resources(stream("AUDIT"))
-    with Foreign(tmp_path) as shop, shop.attach("app"):
+    with ExternalNats(tmp_path) as shop, shop.attach("app"):
         refused("js apply", CommandError, "--force", body=body)
         refused("js apply -f", CommandError, "-f", body=body)  # kubectl's flag for a file confirms nothing
         assert actions(run("js apply --dry-run", body)) == ["created"]

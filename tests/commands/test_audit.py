@@ -14,7 +14,7 @@ from natslab.commands.common import capture
 from natslab.errors import CommandError, NatslabError
 from natslab.runtime.lab import Lab
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import Foreign, until
+from tests.kit.external_nats import ExternalNats, until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, go
 from tests.kit.systems import posix_only
@@ -194,9 +194,9 @@ def test_gather_keeps_streams_of_two_domains_apart(tmp_path: Path, flag: str) ->
     address = f"127.0.0.1:{free_port()}"
     for name in ("hub", "edge"):
         (tmp_path / name).mkdir()
-    hub = Foreign(tmp_path / "hub", conf=f'leafnodes {{listen: "{address}"}}')
+    hub = ExternalNats(tmp_path / "hub", conf=f'leafnodes {{listen: "{address}"}}')
     remote = f'{{url: "{hub.url("admin").rpartition("@")[0]}@{address}", account: SYS}}'
-    edge = Foreign(tmp_path / "edge", conf=f"leafnodes {{remotes: [{remote}]}}")
+    edge = ExternalNats(tmp_path / "edge", conf=f"leafnodes {{remotes: [{remote}]}}")
     for one in (hub, edge):
         conf = one.folder / "e1.conf"
         text = conf.read_text().replace("server_name: e1", f"server_name: {one.folder.name}")

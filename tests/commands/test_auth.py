@@ -19,7 +19,7 @@ from natslab.commands.auth.common import find_operator
 from natslab.errors import ClientError, CommandError
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import stable

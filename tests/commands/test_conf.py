@@ -17,7 +17,7 @@ from natslab.loop import run
 from natslab.runtime.lab import Lab
 from natslab.runtime.session import current_lab
 from natslab.servers.config import syntax
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import refused
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions

@@ -21,7 +21,7 @@ from natslab.commands.jobs.pull import Pull, send_ack
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.runtime.session import current_session
-from tests.kit.foreign import Foreign
+from tests.kit.external_nats import ExternalNats
 from tests.kit.ports import closed_port
 from tests.kit.refusals import assert_message, raises
 from tests.kit.standalone import Standalone
@@ -195,7 +195,7 @@ def test_put_in_a_domain_uses_its_prefix(go, tmp_path):
 
 @pytest.mark.slow
 def test_commands_fail_when_the_attached_system_is_gone(go, tmp_path, wait_for, snapshot):
-    with Foreign(tmp_path) as system:
+    with ExternalNats(tmp_path) as system:
         attached = system.attach()
         with raises(CommandError, snapshot, "--on"):
             go("rtt --on n1")
@@ -223,5 +223,5 @@ def test_closing_a_connection_that_was_reset_raises_nothing(tmp_path):
         await client.close()
         assert client.is_closed
 
-    with Foreign(tmp_path) as server:
+    with ExternalNats(tmp_path) as server:
         asyncio.run(close_after_reset(server))

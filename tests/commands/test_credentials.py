@@ -27,7 +27,7 @@ from natslab.runtime.session import current_session
 from natslab.servers.config.trust import Trust
 from natslab.servers.process.ports import free_port
 from tests.commands.test_socks import proxy  # noqa: F401
-from tests.kit.foreign import quiet, until
+from tests.kit.external_nats import quiet, until
 from tests.kit.ports import closed_port
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal

@@ -3,7 +3,7 @@
 import pytest
 
 from natslab.errors import CommandError
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import refused
 from tests.kit.streams import go
 

@@ -14,7 +14,7 @@ from natslab.commands.run import parse
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
 from natslab.tape.permissions import Permissions, Rules
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 
 pytestmark = pytest.mark.slow
 

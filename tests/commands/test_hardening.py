@@ -12,7 +12,7 @@ import pytest
 from natslab import Lab
 from natslab.errors import CommandError, LabError
 from natslab.servers.process import binary
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import refused
 from tests.kit.streams import go
 

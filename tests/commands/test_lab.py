@@ -14,7 +14,7 @@ from natslab import Lab, current
 from natslab.commands import parse
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError
 from natslab.runtime.session import current_session
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Later, go
 from tests.kit.waiting import TIMEOUT

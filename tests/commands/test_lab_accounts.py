@@ -9,7 +9,7 @@ import pytest
 from natslab import Lab
 from natslab.errors import ClientError, NatslabError
 from natslab.tape.event import Conn, Hop, Store
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
 from tests.kit.tenants import share, tenants

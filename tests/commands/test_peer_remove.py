@@ -8,7 +8,7 @@ from natslab.clients.jsapi import JetStreamError
 from natslab.errors import CommandError
 from natslab.loop import run
 from natslab.runtime.lab import Lab
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import by_role, refused
 from tests.kit.streams import go
 from tests.kit.wording import mentions

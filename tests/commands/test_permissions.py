@@ -11,7 +11,7 @@ import pytest
 from natslab.auth.grant import Grant
 from natslab.errors import NatslabError
 from natslab.runtime.lab import Lab
-from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.external_nats import PASSWORD, ExternalNats
 from tests.kit.refusals import all_refused
 from tests.kit.streams import Bench
 from tests.kit.wording import mentions
@@ -115,7 +115,7 @@ def test_an_empty_allow_list_allows_everything(lab: Lab, go: Bench) -> None:
 def test_external_server_is_queried_for_permissions(go: Bench, tmp_path: Path, snapshot) -> None:
     user = "{{user: {}, password: {}, permissions: {{publish: {{deny: '{}'}}}}}}"
     users = f"{user.format('bo', PASSWORD, 'Pay')}, {user.format('mute', PASSWORD, '>')}"
-    with Foreign(tmp_path, users=users) as shop:
+    with ExternalNats(tmp_path, users=users) as shop:
         assert mentions(refusal(go, f"request Pay x --server {shop.url('bo')}"), '["Pay"]')
         assert refusal(go, f"pub Pay x --server {shop.url('mute')}") == snapshot
 

@@ -3,7 +3,7 @@
 import pytest
 
 from natslab import Lab
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions
 

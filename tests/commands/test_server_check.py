@@ -14,7 +14,7 @@ import pytest
 from natslab.commands.server.check_result import Check
 from natslab.errors import CommandError
 from natslab.runtime.lab import Lab
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.streams import go
 from tests.kit.wording import mentions, stable
 

@@ -15,7 +15,7 @@ from natslab.commands.server.request import Answers
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
 from natslab.runtime.lab import Lab
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable

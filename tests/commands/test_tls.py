@@ -15,7 +15,7 @@ from natslab.errors import ClientError, LabError, ServerError
 from natslab.runtime.session import current_lab
 from natslab.tape.event import Raft, Snap
 from tests.kit.agreeing import agree
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import all_refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable

@@ -15,7 +15,7 @@ from natslab.cli import nats_command
 from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.loop import run
-from tests.kit.foreign import Foreign, go
+from tests.kit.external_nats import ExternalNats, go
 from tests.kit.waiting import TIMEOUT
 
 CONTROLS = "\x1b]0;x\x07\x9b2J\u202e\x08"  # allowed even in subjects and stream names
@@ -26,10 +26,10 @@ PAYLOAD = TEXT.encode() + b"\xff"
 
 
 @pytest.fixture(scope="module")
-def foreign(tmp_path_factory):
+def external(tmp_path_factory):
     user = f'{{user: "{NAME}", password: odd}}'
     conf = f'server_metadata {{"{NAME}": "odd\\nFORGED"}}'
-    with Foreign(tmp_path_factory.mktemp("names"), users=user, conf=conf) as server:
+    with ExternalNats(tmp_path_factory.mktemp("names"), users=user, conf=conf) as server:
         run(populate(server))
         yield server
 
@@ -98,10 +98,10 @@ def assert_is_text(output, line, *, payload=False):
     assert payload or not re.search(r"^\s*FORGED", output, re.MULTILINE), (line, output)
 
 
-def run_in_terminal(foreign, capfdbinary, line, user="app"):
+def run_in_terminal(external, capfdbinary, line, user="app"):
     try:
         nats_command.run_words(
-            ["--server", foreign.url(user), *shlex.split(line.replace("{S}", shlex.quote(TYPED)))]
+            ["--server", external.url(user), *shlex.split(line.replace("{S}", shlex.quote(TYPED)))]
         )
     except NatslabError as error:
         return str(error).encode()
@@ -137,13 +137,13 @@ def lines(text):
     ("user", "line"),
     [("app", line) for line in lines(AS_APP) + lines(WITH_PAYLOAD)] + [("admin", x) for x in lines(AS_ADMIN)],
 )
-def test_read_only_commands_print_no_controls_and_forge_no_rows(foreign, capfdbinary, user, line):
+def test_read_only_commands_print_no_controls_and_forge_no_rows(external, capfdbinary, user, line):
     payload = line in lines(WITH_PAYLOAD)
-    printed = run_in_terminal(foreign, capfdbinary, line, user).decode()
+    printed = run_in_terminal(external, capfdbinary, line, user).decode()
     assert_is_text(printed, line, payload=payload)
     assert "odd" in printed.lower(), "the command shows none of the names"
     try:
-        result = go(f"{line.replace('{S}', shlex.quote(TYPED))} --server {foreign.url(user)}")
+        result = go(f"{line.replace('{S}', shlex.quote(TYPED))} --server {external.url(user)}")
         if hasattr(result, "wait"):
             result.wait(10)
         outputs = result._repr_mimebundle_().values()
@@ -154,8 +154,8 @@ def test_read_only_commands_print_no_controls_and_forge_no_rows(foreign, capfdbi
 
 
 @pytest.mark.parametrize("line", ["kv watch CFG", "object watch FILES"])
-def test_watchers_escape_names(foreign, line):
-    watcher = go(f"{line} --server {foreign.url()}")
+def test_watchers_escape_names(external, line):
+    watcher = go(f"{line} --server {external.url()}")
     try:
         watcher.wait(TIMEOUT, count=2)
         printed = b"\n".join(run(watcher.lines())).decode()
@@ -166,8 +166,8 @@ def test_watchers_escape_names(foreign, line):
 
 
 @pytest.mark.slow
-def test_an_attached_system_escapes_names(foreign, capfdbinary):
-    with foreign.attach("app", "admin"):
+def test_an_attached_system_escapes_names(external, capfdbinary):
+    with external.attach("app", "admin"):
         outputs = [go("natslab doctor --wait 1s").terminal(), repr(go("natslab doctor"))]
         outputs += [
             repr(go(f"natslab picture {view}")) for view in ("overview", "stream", "acks", "services")
@@ -177,21 +177,21 @@ def test_an_attached_system_escapes_names(foreign, capfdbinary):
         assert_is_text(output, "attached")
 
 
-def test_raw_and_json_stay_exact(foreign, capfdbinary):
+def test_raw_and_json_stay_exact(external, capfdbinary):
     def output(line):
-        return run_in_terminal(foreign, capfdbinary, line)
+        return run_in_terminal(external, capfdbinary, line)
 
     for line in ("request ask x --raw", "stream view {S} --subject typed.plain --raw"):
         assert output(line) == PAYLOAD + b"\n"
     assert json.loads(output("stream info {S} --json"))["config"]["metadata"][TEXT] == TEXT
-    report = run_in_terminal(foreign, capfdbinary, "server request connections", "admin")
+    report = run_in_terminal(external, capfdbinary, "server request connections", "admin")
     assert TEXT in [connection.get("name") for connection in json.loads(report)["data"]["connections"]]
 
 
-def test_a_name_cannot_add_performance_data_to_a_check(foreign):
+def test_a_name_cannot_add_performance_data_to_a_check(external):
     def check(output_format):
         words = ["server", "check", "stream", "--stream", TYPED, "--msgs-warn", "12345678"]
-        line = shlex.join([*words, "--format", output_format, "--namespace", "1 a-b", "-s", foreign.url()])
+        line = shlex.join([*words, "--format", output_format, "--namespace", "1 a-b", "-s", external.url()])
         return parse(line, python=False).run().text()
 
     status, performance = check("nagios").split("|")
@@ -209,8 +209,8 @@ def test_nagios_labels(name, label):
     assert nagios_label(name) == label
 
 
-def test_csv_cells_are_neither_formulas_nor_rows(foreign, tmp_path):
-    go(f"top e1 --output {tmp_path / 'top.csv'} --delimiter , --server {foreign.url('admin')}")
+def test_csv_cells_are_neither_formulas_nor_rows(external, tmp_path):
+    go(f"top e1 --output {tmp_path / 'top.csv'} --delimiter , --server {external.url('admin')}")
     text = (tmp_path / "top.csv").read_text()
     assert_is_text(text, "top")
     cells = [cell for row in csv.reader(text.splitlines()) for cell in row]
@@ -218,8 +218,8 @@ def test_csv_cells_are_neither_formulas_nor_rows(foreign, tmp_path):
     assert [csv_cell(cell) for cell in ("-1", "-", "-1+A1", "@a")] == ["-1", "-", "'-1+A1", "'@a"]
 
 
-def test_a_suggested_command_keeps_the_name(foreign):
+def test_a_suggested_command_keeps_the_name(external):
     with pytest.raises(NatslabError) as refusal:
-        go(f"stream get {shlex.quote(TYPED)} --last-for none --server {foreign.url()}")
+        go(f"stream get {shlex.quote(TYPED)} --last-for none --server {external.url()}")
     suggested = refusal.value.hint.partition("%js ")[2]
     assert shlex.split(suggested) == ["stream", "subjects", TYPED]

@@ -20,7 +20,7 @@ from natslab.errors import LabError
 from natslab.servers.cluster.configuring import configure
 from natslab.servers.cluster.upgrading import API_LEVELS, upgrade
 from natslab.servers.process import binary, releases
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.kit.refusals import refused
 from tests.kit.wording import stable
 

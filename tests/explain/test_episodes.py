@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from natslab import cli
 from natslab.explain import episodes, log_times, reading
 from natslab.explain.log_summary import LogSummary
-from tests.kit.foreign import go
+from tests.kit.external_nats import go
 
 START = datetime(2026, 3, 1, 10)
 NO_LEADER = "INF JetStream cluster no metadata leader"

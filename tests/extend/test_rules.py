@@ -14,7 +14,7 @@ from natslab import extend
 from natslab.operations.survey import connections
 from tests.extend.examples import RULE, define
 from tests.kit.deployment import Deployment
-from tests.kit.foreign import PASSWORD
+from tests.kit.external_nats import PASSWORD
 from tests.kit.waiting import TIMEOUT
 
 

@@ -1,4 +1,4 @@
-"""External servers from configuration text, for topologies that `Foreign` does not have."""
+"""External servers from configuration text, for topologies that `ExternalNats` does not have."""
 
 import contextlib
 import socket
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import PASSWORD, VIEWER, WATCHER, ExternalServers, until
+from tests.kit.external_nats import PASSWORD, VIEWER, WATCHER, ExternalServers, until
 from tests.kit.waiting import TIMEOUT
 
 

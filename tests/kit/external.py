@@ -3,13 +3,13 @@
 import pytest
 
 from tests.kit.deployment import Deployment
-from tests.kit.foreign import Foreign
+from tests.kit.external_nats import ExternalNats
 from tests.kit.monitored import Monitored
 
 
 @pytest.fixture
 def shop(tmp_path):
-    with Foreign(tmp_path) as started:
+    with ExternalNats(tmp_path) as started:
         yield started
 
 

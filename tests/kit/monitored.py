@@ -10,7 +10,7 @@ import threading
 
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import ExternalServers, until
+from tests.kit.external_nats import ExternalServers, until
 
 
 class Monitored(ExternalServers):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 
 
 class Standalone:

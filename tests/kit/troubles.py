@@ -1,4 +1,4 @@
-"""Workloads that cause real problems on a `Foreign` server, each with a healthy lookalike."""
+"""Workloads that cause real problems on an `ExternalNats` server, each with a healthy lookalike."""
 
 import asyncio
 import contextlib
@@ -8,7 +8,7 @@ import socket
 import nats.micro
 
 from natslab.clients.workload import ignore
-from tests.kit.foreign import PASSWORD
+from tests.kit.external_nats import PASSWORD
 from tests.kit.waiting import TIMEOUT
 
 

@@ -16,7 +16,7 @@ from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from tests.kit import troubles
 from tests.kit.external import shop  # noqa: F401
-from tests.kit.foreign import PASSWORD, go, until
+from tests.kit.external_nats import PASSWORD, go, until
 from tests.kit.wording import mentions
 from tests.magics.panels import Comm, a_hub, opened
 

@@ -12,7 +12,7 @@ import natslab
 from natslab import ClientError, CommandError, Lab, LabError
 from natslab.loop import run
 from tests.kit import troubles
-from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, go, until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_attach_uses_only_the_expected_subjects(tmp_path):
-    with Foreign(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
+    with ExternalNats(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
         with shop.attach("app", "admin") as there:
             before = there.refresh().cost.requests
             assert there.refresh().cost.requests - before == 7  # twice a minute
@@ -85,7 +85,7 @@ def test_attach_reads_a_context_or_nats_url(shop, monkeypatch, tmp_path, snapsho
 )
 def test_attach_stops_at_the_first_permissions_violation(tmp_path, operation, subject):
     user = f'{{user: narrow, password: {PASSWORD}, permissions: {{{operation}: "shop.>"}}}}'
-    with Foreign(tmp_path, users=user) as shop:
+    with ExternalNats(tmp_path, users=user) as shop:
         refused(f"natslab attach {shop.url('narrow')}", ClientError, subject)
         assert shop.log().count("Violation") == 1
 
@@ -105,7 +105,7 @@ def test_unusable_credentials_and_subjects_are_explained(shop, snapshot):
 
 @pytest.mark.parametrize("system", ["watcher", None])
 def test_disabled_jetstream_is_reported_as_a_gap(tmp_path, system, snapshot):
-    with Foreign(tmp_path, jetstream=False) as shop:
+    with ExternalNats(tmp_path, jetstream=False) as shop:
         seen = shop.attach(system=system).refresh()
         assert seen.complete and mentions(seen.gaps[0], "JetStream")
         assert seen.gaps == snapshot
@@ -191,7 +191,7 @@ def test_doctor_and_its_suggestions_use_nats_context(shop, monkeypatch, tmp_path
 
 def test_doctor_fails_when_it_cannot_see_the_streams(tmp_path):
     user = f'{{user: narrow, password: {PASSWORD}, permissions: {{publish: "$SYS.REQ.>"}}}}'
-    with Foreign(tmp_path, users=user) as shop:
+    with ExternalNats(tmp_path, users=user) as shop:
         assert go(f"natslab doctor {shop.url('narrow')} --wait 0s").exit_status == 1
 
 

@@ -21,7 +21,7 @@ from natslab.commands.common import login_files, stored_context
 from natslab.commands.lab import own_context
 from natslab.operations.survey.observer import Observer
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, go, until
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions
 
@@ -44,7 +44,7 @@ def attached_accounts(url, **flags):
 
 
 def test_attach_with_a_token(tmp_path):
-    shop = Foreign(tmp_path)
+    shop = ExternalNats(tmp_path)
     conf = tmp_path / "e1.conf"
     conf.write_text(conf.read_text().partition("system_account")[0] + f"authorization {{token: {PASSWORD}}}")
     with shop:
@@ -54,7 +54,7 @@ def test_attach_with_a_token(tmp_path):
 def test_attach_with_an_nkey(tmp_path):
     seed = nkeys.encode_seed(nacl.signing.SigningKey.generate().encode(), nkeys.PREFIX_BYTE_USER)
     (tmp_path / "me.nk").write_bytes(seed)
-    with Foreign(tmp_path, users=f"{{nkey: {nkeys.from_seed(seed).public_key.decode()}}}") as shop:
+    with ExternalNats(tmp_path, users=f"{{nkey: {nkeys.from_seed(seed).public_key.decode()}}}") as shop:
         assert attached_accounts(shop.url(""), nkey="me.nk") == ["SHOP"]
 
 
@@ -65,7 +65,7 @@ def test_attach_with_mutual_tls_checks_the_host_name(tmp_path, name):
     authority.issue_cert(name).private_key_and_cert_chain_pem.write_to_path("both.pem")
     flags = {"tlsca": "ca.pem", "tlscert": "both.pem", "system_user": "watcher", "system_password": PASSWORD}
     conf = "tls {cert_file: both.pem, key_file: both.pem, ca_file: ca.pem, verify: true}"
-    with Foreign(tmp_path, conf=conf) as shop:
+    with ExternalNats(tmp_path, conf=conf) as shop:
         if name == "127.0.0.1":
             assert attached_accounts(shop.url("viewer"), **flags) == ["SYS", "SHOP"]
         else:
@@ -77,7 +77,7 @@ def test_attach_with_mutual_tls_checks_the_host_name(tmp_path, name):
 @pytest.mark.usefixtures("plain_children")
 def test_attach_over_websocket(tmp_path):
     port = free_port()
-    with Foreign(tmp_path, conf=f'websocket {{listen: "127.0.0.1:{port}", no_tls: true}}'):
+    with ExternalNats(tmp_path, conf=f'websocket {{listen: "127.0.0.1:{port}", no_tls: true}}'):
         url = f"ws://viewer:{PASSWORD}@127.0.0.1:{port}"
         assert attached_accounts(url) == ["SHOP"]
         subprocess.run([sys.executable, "-m", "natslab", "nats", "-s", url, "rtt"], check=True)
@@ -114,7 +114,7 @@ def test_revoked_credentials_are_not_retried_forever(shop, snapshot):
 
 
 def test_attach_fails_over_from_a_lame_duck_server(tmp_path):
-    with Foreign(tmp_path, 2, conf="lame_duck_grace_period: 1ms", jetstream=False) as shop:
+    with ExternalNats(tmp_path, 2, conf="lame_duck_grace_period: 1ms", jetstream=False) as shop:
         there = natslab.attach(",".join(shop.url("watcher", name) for name in shop.ports))
         until(lambda: len(there.refresh().servers) == 2)
         shop.processes["e1"].send_signal(signal.SIGUSR2)

@@ -10,7 +10,7 @@ from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.loop import run
 from natslab.runtime.session import current_session
 from tests.kit import troubles
-from tests.kit.foreign import PASSWORD, go, until
+from tests.kit.external_nats import PASSWORD, go, until
 from tests.kit.ports import closed_port
 from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions, stable

@@ -8,7 +8,7 @@ import pytest
 
 from natslab.sources import trace
 from natslab.views import _contract, accounts
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.streams import go
 from tests.kit.tenants import share, tenants
 from tests.kit.wording import mentions

@@ -13,7 +13,7 @@ from natslab.servers.process.ports import free_port
 from natslab.tape.counters import CONSUMER, STREAM
 from natslab.views._counters import SHEETS
 from tests.kit.external import shop  # noqa: F401
-from tests.kit.foreign import PASSWORD, Foreign, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, until
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check
@@ -113,7 +113,7 @@ def test_only_changes_are_emitted_and_not_caught_up_consumers(shop):
 @pytest.mark.live_pictures
 def test_equal_names_in_two_accounts_stay_apart(tmp_path):
     pay = f"]}}\nPAY {{jetstream: true, users: [{{user: pay, password: {PASSWORD}}}"
-    with Foreign(tmp_path, users=pay) as shop:
+    with ExternalNats(tmp_path, users=pay) as shop:
         for user, count in (("app", 1), ("pay", 2)):
             shop.clients.append(run(nats.connect(shop.url(user))))
             js = shop.clients[-1].jetstream()
@@ -132,7 +132,7 @@ def test_mirror_finds_a_same_named_origin_in_another_domain(tmp_path_factory, sn
     def domain(name, leafnodes):
         folder = tmp_path_factory.mktemp(name)
         store = f'jetstream {{domain: {name}, store_dir: "{folder}"}}'
-        return Foreign(folder, conf=f"server_name: {name}\n{store}\nleafnodes {{{leafnodes}}}")
+        return ExternalNats(folder, conf=f"server_name: {name}\n{store}\nleafnodes {{{leafnodes}}}")
 
     at = f"127.0.0.1:{free_port()}"
     logins = (("app", "SHOP"), ("admin", "SYS"))
@@ -182,7 +182,7 @@ def test_views_keep_the_last_state_when_disconnected(shop, snapshot):
 @pytest.mark.soak
 @pytest.mark.live_pictures
 def test_views_show_a_killed_cluster_member(tmp_path, snapshot):
-    with Foreign(tmp_path, servers=3) as shop:
+    with ExternalNats(tmp_path, servers=3) as shop:
         js = run(shop.connect("app")).jetstream(timeout=1)
 
         def made():

@@ -4,7 +4,7 @@ import pytest
 
 from natslab.views import latency, servers
 from tests.kit.external import shop  # noqa: F401
-from tests.kit.foreign import go
+from tests.kit.external_nats import go
 from tests.views.pictures import check
 
 # ruff: noqa: F811  (the fixture)

@@ -13,7 +13,7 @@ from natslab.operations.survey import clients, traces
 from natslab.runtime.session import current_session
 from natslab.tape.event import Conn, Pub, Sub
 from natslab.views._contract import load_view
-from tests.kit.foreign import PASSWORD, Foreign, go, quiet, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, go, quiet, until
 from tests.kit.refusals import refused
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
@@ -28,7 +28,7 @@ SAMPLED = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", "Authorization": "Bear
 @pytest.fixture
 def shop(tmp_path, request):
     conf = 'max_pending: 2MB\nwrite_deadline: "100ms"'
-    made = Foreign(tmp_path, getattr(request, "param", 1), conf, jetstream=False)
+    made = ExternalNats(tmp_path, getattr(request, "param", 1), conf, jetstream=False)
     for path in tmp_path.glob("*.conf"):
         path.write_text(path.read_text().replace("SHOP {", 'SHOP {msg_trace: {dest: "ops.trace"}\n'))
     with made:

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 from natslab.loop import run
 from tests.browser.workbench.conftest import Bench
 from tests.kit import troubles
-from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.external_nats import PASSWORD, ExternalNats
 
 pytestmark = pytest.mark.browser
 
@@ -21,7 +21,7 @@ ODD = f"-{PASSWORD} it's {{=1}} $HOME"
 @pytest.mark.usefixtures("own_page")
 @pytest.mark.gate
 def test_panel_attaches_inspects_and_detaches(bench: Callable[..., Bench], tmp_path: Path) -> None:
-    with Foreign(tmp_path, users=f'{{user: odd, password: "{ODD}"}}') as shop:
+    with ExternalNats(tmp_path, users=f'{{user: odd, password: "{ODD}"}}') as shop:
         run(troubles.full(shop))
         b = bench("attached.ipynb", ["%load_ext natslab", "%natslab view overview --dock right", "input()"])
         b.nb.run(0)

@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 from natslab.course.commands.class_cards import NAME_PLACEHOLDER
 from tests.browser.jupyter import PANE_KEY, close_notebook, open_notebook
 from tests.browser.reader import LAPTOP, PANE
-from tests.kit.foreign import go
+from tests.kit.external_nats import go
 from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.browser

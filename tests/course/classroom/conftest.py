@@ -18,7 +18,7 @@ from natslab.course.lessons import predictions
 from natslab.loop import run
 from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 
 PREDICTION = "How many copies?\n- 1\n- 5"
 

@@ -28,7 +28,7 @@ from natslab.playback.followed_view import FollowedView, FollowedViewSender
 from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
 from tests.course.classroom.conftest import PREDICTION
-from tests.kit.foreign import Foreign, go, quiet, until
+from tests.kit.external_nats import ExternalNats, go, quiet, until
 from tests.kit.wording import mentions, stable
 
 
@@ -106,7 +106,7 @@ def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
 @pytest.mark.slow
 def test_learner_runs_only_faults_and_only_on_a_lab(teacher, join, tmp_path):
     join("A")
-    with Foreign(tmp_path, jetstream=False) as shop:
+    with ExternalNats(tmp_path, jetstream=False) as shop:
         attached = shop.attach("app")
         assert go("natslab class push kill e1").facts["missed"].keys() == {"A"}
         with Lab.up() as lab:

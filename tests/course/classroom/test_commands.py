@@ -8,7 +8,7 @@ from natslab.course.classroom.protocol import MAX_NAME_LENGTH
 from natslab.course.commands import attendance
 from natslab.drawing.scene import NARROW
 from natslab.errors import LabError
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.ports import closed_port
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable

@@ -28,7 +28,7 @@ from natslab.servers.process.ports import free_port
 from natslab.servers.tls.signing import Authority
 from tests.course.classroom.conftest import PREDICTION
 from tests.course.classroom.own_servers import OwnServers
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions
 

@@ -16,7 +16,7 @@ from natslab.course.commands import attendance
 from natslab.errors import LabError
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.manual import ROOT
 
 PAGE = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")

@@ -19,7 +19,7 @@ from natslab.course.commands.class_overview import Overview
 from natslab.course.lessons import progress
 from natslab.course.lessons.progress import Record
 from natslab.loop import run
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 
 
 def check(folder, right, t=0.0, task="dinner"):

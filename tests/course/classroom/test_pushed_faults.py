@@ -9,7 +9,7 @@ from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 from natslab.course.authoring.front_end import open_as_learner
 from natslab.course.commands.class_cards import NAME_PLACEHOLDER, ClassCard
 from natslab.course.lessons import progress
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 

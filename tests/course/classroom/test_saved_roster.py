@@ -12,7 +12,7 @@ from natslab.course.classroom.roster import Roster
 from natslab.course.classroom.roster_file import RosterFile
 from natslab.course.commands.class_cards import ClassCard
 from natslab.loop import run
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 
 
 def report(name, answer="1", at=1.0, **fields):

@@ -15,7 +15,7 @@ from natslab.operations.doctor import servers
 from natslab.runtime.session import current_session
 from natslab.tape.event import Mark
 from tests.course.practice_systems.reference import diagnose
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 
 SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)}
 

@@ -6,7 +6,7 @@ import nats.errors
 import pytest
 
 from natslab.views import overview
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.views import pictures
 
 LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins", "account only"])

@@ -4,7 +4,7 @@ import pytest
 
 from natslab.clients.workload import ignore
 from natslab.loop import run
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, add_stream, add_worker, expect
 

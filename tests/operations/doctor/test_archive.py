@@ -8,7 +8,7 @@ import pytest
 
 from natslab.errors import CommandError
 from natslab.loop import run
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.kit.wording import mentions
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import add_stream

@@ -9,7 +9,7 @@ from natslab.loop import run
 from natslab.operations.survey import availability, jetstream
 from natslab.servers.process import releases
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import Foreign, go, until
+from tests.kit.external_nats import ExternalNats, go, until
 from tests.kit.monitored import Monitored
 from tests.kit.waiting import TIMEOUT
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
@@ -74,7 +74,7 @@ def test_member_that_lost_jetstream_is_a_problem_until_it_is_removed(tmp_path):
         watcher.refresh()
         return sum(bool(entry.get("cluster.leader")) for entry in watcher.survey.latest.meta)
 
-    with Foreign(tmp_path, servers=3) as cluster:
+    with ExternalNats(tmp_path, servers=3) as cluster:
         watcher = natslab.attach(cluster.url("watcher"))
         # Two followers that dial each other at once can both drop the route, and retry a second later.
         until(lambda: count_members() == 3 and not watcher.refresh().problems, pause=0.3)

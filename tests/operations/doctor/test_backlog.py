@@ -8,7 +8,7 @@ from natslab.loop import run
 from natslab.operations.doctor import (
     backlog,
 )
-from tests.kit.foreign import PASSWORD, go, until
+from tests.kit.external_nats import PASSWORD, go, until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, add_stream, add_worker, expect
 

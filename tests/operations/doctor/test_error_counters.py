@@ -3,7 +3,7 @@
 import json
 
 from natslab.loop import run
-from tests.kit.foreign import PASSWORD, until
+from tests.kit.external_nats import PASSWORD, until
 from tests.kit.waiting import TIMEOUT
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, add_stream, expect

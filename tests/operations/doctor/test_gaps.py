@@ -5,7 +5,7 @@ import pytest
 from natslab.errors import ClientError, CommandError
 from natslab.loop import run
 from natslab.operations.survey import connections, jetstream
-from tests.kit.foreign import PASSWORD, go, until
+from tests.kit.external_nats import PASSWORD, go, until
 from tests.kit.wording import mentions, stable
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import add_stream

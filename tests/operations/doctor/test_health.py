@@ -10,7 +10,7 @@ import pytest
 from natslab.loop import run
 from natslab.operations.doctor import clients
 from tests.kit import deployment as kit
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.kit.wording import mentions
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import add_stream, expect

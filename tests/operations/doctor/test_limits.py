@@ -15,7 +15,7 @@ from natslab.loop import run
 from natslab.operations.doctor import (
     leaks,
 )
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, add_stream, add_worker, expect
 

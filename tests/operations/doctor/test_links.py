@@ -16,7 +16,7 @@ from natslab.operations.doctor import (
     replication,
 )
 from tests.kit import deployment as kit
-from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, go, until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, add_stream, expect
 
@@ -145,7 +145,7 @@ def add_replicated_stream(shop, **limits):
 def test_offline_and_missing_replicas_are_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(replication, "ELECTION_GRACE", 3.0)
     monkeypatch.setattr(replication, "RESTART_GRACE", 0.0)
-    with Foreign(tmp_path, 3) as shop:
+    with ExternalNats(tmp_path, 3) as shop:
         add_replicated_stream(shop, max_msgs=10)
         attached = shop.attach("app", "admin")
         expect(attached)
@@ -208,7 +208,7 @@ def test_leafnode_with_its_hubs_name_is_kept_apart(deployment):
 
 
 def test_replica_that_lost_a_block_is_reported(tmp_path):
-    with Foreign(tmp_path, 3) as shop:
+    with ExternalNats(tmp_path, 3) as shop:
         add_replicated_stream(shop, max_bytes=110_000)
 
         async def keep_publishing():

@@ -6,7 +6,7 @@ import json
 import pytest
 
 from natslab.errors import CommandError
-from tests.kit.foreign import PASSWORD, go
+from tests.kit.external_nats import PASSWORD, go
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 
 FAULTY = "[1] 2026/03/01 10:00:00.1 [WRN] Mirror 'SHOP > COPY' failed: stream not found\n"

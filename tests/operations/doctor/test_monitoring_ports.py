@@ -12,7 +12,7 @@ from natslab.loop import run
 from natslab.operations.survey import http_paging, monitoring_ports
 from natslab.servers.process.ports import free_port
 from natslab.views import overview
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.views import pictures
 

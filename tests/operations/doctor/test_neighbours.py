@@ -8,7 +8,7 @@ from natslab.loop import run
 from natslab.operations.doctor import backlog, clients, consumers, limits, servers
 from natslab.operations.doctor.reports import WINDOW, Entry
 from tests.kit import troubles
-from tests.kit.foreign import Foreign, go, until
+from tests.kit.external_nats import ExternalNats, go, until
 from tests.kit.waiting import TIMEOUT
 
 
@@ -91,7 +91,7 @@ def test_single_batch_and_leftover_consumer_are_not_reported(shop):
 @pytest.mark.slow
 def test_lame_duck_is_a_note_during_its_grace_period(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
-    with Foreign(tmp_path, 2, jetstream=False) as shop:
+    with ExternalNats(tmp_path, 2, jetstream=False) as shop:
         run(shop.connect("web", "e2", allow_reconnect=False))
         there = shop.attach()
         until(lambda: len(there.refresh().servers) == 2)

@@ -8,7 +8,7 @@ import pytest
 from natslab.loop import run
 from natslab.operations.doctor import servers
 from tests.kit import deployment as kit
-from tests.kit.foreign import Foreign, go, until
+from tests.kit.external_nats import ExternalNats, go, until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import add_stream, expect, run_next_steps
 from tests.operations.doctor.test_links import add_replicated_stream
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 def test_next_steps_work_without_a_meta_leader(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "ELECTION_GRACE", 0.5)
-    with Foreign(tmp_path, 3) as shop:
+    with ExternalNats(tmp_path, 3) as shop:
         add_replicated_stream(shop, max_msgs=10)
         flags = f"--tag e1 --max-msgs 1 --discard new --defaults -s {shop.url()}"
         go(f"stream add LONE --subjects lone {flags}")

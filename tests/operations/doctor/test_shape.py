@@ -4,7 +4,7 @@ import pytest
 
 import natslab
 from natslab.operations.doctor import servers
-from tests.kit.foreign import PASSWORD, until
+from tests.kit.external_nats import PASSWORD, until
 from tests.kit.wording import mentions
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import LOGINS, expect

@@ -16,7 +16,7 @@ from natslab.operations.doctor import limits, replication, servers
 from natslab.operations.survey import connections
 from natslab.views import overview
 from tests.kit import troubles
-from tests.kit.foreign import Foreign, go, until
+from tests.kit.external_nats import ExternalNats, go, until
 from tests.kit.wording import mentions
 from tests.views import pictures
 
@@ -54,7 +54,7 @@ def rules_and_names(there):
     ],
 )
 def test_problem_is_found_but_its_healthy_lookalike_is_not(tmp_path, rule, name):
-    with Foreign(tmp_path, conf='write_deadline: "200ms"') as shop:
+    with ExternalNats(tmp_path, conf='write_deadline: "200ms"') as shop:
         run(getattr(troubles, rule.replace(" ", "_"))(shop))
         for system in ("watcher", None):
             there = shop.attach(system=system)
@@ -97,7 +97,7 @@ def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatc
         with contextlib.suppress(nats.errors.Error):
             return await client.jetstream(timeout=1).add_stream(name=name, max_msgs=10, **config)
 
-    with Foreign(tmp_path, 3) as shop:
+    with ExternalNats(tmp_path, 3) as shop:
         client = run(shop.connect("maker"))
         deadline = time.monotonic() + 15
         until(lambda: run(make(client, "SAFE", num_replicas=3)) or time.monotonic() > deadline)
@@ -206,7 +206,7 @@ def test_mirror_with_a_missing_origin_is_reported(shop, monkeypatch):
 
 def test_meta_group_without_a_majority_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
-    with Foreign(tmp_path, 3) as shop:
+    with ExternalNats(tmp_path, 3) as shop:
         for name in shop.ports:
             shop.kill(name)
         shop.start("e1")

@@ -8,7 +8,7 @@ from natslab.operations.doctor import (
     coverage,
 )
 from natslab.operations.doctor.reports import is_inbox
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.operations.doctor.intervals import short_intervals  # noqa: F401
 from tests.operations.doctor.kit import add_stream
 

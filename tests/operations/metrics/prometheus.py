@@ -8,7 +8,7 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 
 INSTALLED = bool(shutil.which("prometheus"))
 

@@ -9,7 +9,7 @@ import pytest
 
 from natslab import CommandError, Lab, LabError, Timeout
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.streams import go
 from tests.kit.wording import mentions
 from tests.operations.metrics.prometheus import get

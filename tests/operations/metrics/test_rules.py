@@ -13,7 +13,7 @@ from natslab.operations.metrics.scraping.promql import leaves
 from natslab.operations.metrics.scraping.rules import RULES
 from natslab.tape.event import Snap
 from natslab.views import alerts
-from tests.kit.foreign import go, until
+from tests.kit.external_nats import go, until
 from tests.kit.waiting import TIMEOUT
 from tests.operations.metrics import prometheus
 from tests.plugins.missing_programs import require

@@ -12,7 +12,7 @@ from natslab.operations.metrics.scraping.reports import Report, poll_attached
 from natslab.operations.metrics.scraping.samples import Sample, format_exposition, group_samples
 from natslab.operations.survey.observer import Observer
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import Foreign, go, until
+from tests.kit.external_nats import ExternalNats, go, until
 
 
 def edit_config(server, old, new):
@@ -34,7 +34,7 @@ def test_sources_of_one_origin_have_a_series_each(tmp_path):
         await js.add_stream(name="WEST", sources=sources)
         await js.add_consumer("WEST", durable_name="c", description="a\x1b[2J\n")
 
-    with Foreign(tmp_path) as server:
+    with ExternalNats(tmp_path) as server:
         run(create(server))
         series, lines = series_of(server)
     assert len(series) == sum(line[0] != "#" for line in lines)
@@ -50,7 +50,7 @@ def test_a_repeated_series_is_exported_once():
 
 @pytest.mark.slow
 def test_accounts_beyond_the_first_page_are_exported(tmp_path):
-    server = Foreign(tmp_path)
+    server = ExternalNats(tmp_path)
     edit_config(
         server, "accounts {", "accounts {\n" + "".join(f"A{n} {{jetstream: true}}\n" for n in range(1030))
     )
@@ -78,11 +78,11 @@ def test_large_leafnode_report_is_truncated_and_flagged(tmp_path):
     address = f"127.0.0.1:{free_port()}"
     for name in ("hub", "edge"):
         (tmp_path / name).mkdir()
-    hub = Foreign(
+    hub = ExternalNats(
         tmp_path / "hub", conf=f'max_payload: 16KB\nleafnodes {{listen: "{address}"}}', jetstream=False
     )
     remote = f'{{url: "{hub.url("admin").rpartition("@")[0]}@{address}", account: SYS}}'
-    edge = Foreign(tmp_path / "edge", conf=f"max_payload: 16KB\nleafnodes {{remotes: [{remote}]}}")
+    edge = ExternalNats(tmp_path / "edge", conf=f"max_payload: 16KB\nleafnodes {{remotes: [{remote}]}}")
     edit_config(edge, "server_name: e1", "server_name: edge")
     edit_config(edge, "jetstream {", "jetstream {domain: edge, ")
     with hub, edge:

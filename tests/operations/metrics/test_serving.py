@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from natslab import ClientError, CommandError
-from tests.kit import foreign
+from tests.kit import external_nats
 from tests.operations.metrics.prometheus import get
 
 
@@ -62,11 +62,11 @@ def test_only_private_files_have_the_token(go, tmp_path):
 
 @pytest.mark.slow
 def test_read_only_system_user_is_enough_for_metrics(tmp_path):
-    with foreign.Foreign(tmp_path) as shop:
+    with external_nats.ExternalNats(tmp_path) as shop:
         with shop.attach(system=None), pytest.raises(ClientError, match="system account"):
-            foreign.go("natslab metrics")
+            external_nats.go("natslab metrics")
         with shop.attach() as there:
-            assert "in real time" in repr(foreign.go("natslab metrics"))
+            assert "in real time" in repr(external_nats.go("natslab metrics"))
             assert there.served.samples("jetstream_server_total_streams", server_name="e1")
             assert len(there.view("alerts").state.rows) == 12
         assert "stopped" in repr(there.served) and "Violation" not in shop.log()
@@ -74,7 +74,7 @@ def test_read_only_system_user_is_enough_for_metrics(tmp_path):
 
 @pytest.mark.slow
 def test_a_terminal_serves_until_interrupted(tmp_path):
-    with foreign.Foreign(tmp_path) as shop:
+    with external_nats.ExternalNats(tmp_path) as shop:
         line = [sys.executable, "-m", "natslab", "metrics", shop.url("admin"), "--dir", tmp_path]
         with subprocess.Popen(line, stderr=subprocess.PIPE, text=True) as process:
             try:

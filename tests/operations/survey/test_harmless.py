@@ -18,7 +18,7 @@ from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
 from natslab.operations.survey.observer import Observer
 from natslab.views._contract import list_views as view_names
-from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.external_nats import PASSWORD, ExternalNats, go, until
 from tests.kit.refusals import refused
 
 pytestmark = pytest.mark.slow
@@ -269,7 +269,10 @@ def test_accounts_beyond_the_first_jsz_page_are_read(deployment):
 @pytest.mark.parametrize("system", ["watcher", None])
 def test_the_guard_identifies_servers_by_what_they_report(tmp_path, system):
     (tmp_path / "other").mkdir()
-    with Foreign(tmp_path, 2, jetstream=False) as shop, Foreign(tmp_path / "other", jetstream=False) as other:
+    with (
+        ExternalNats(tmp_path, 2, jetstream=False) as shop,
+        ExternalNats(tmp_path / "other", jetstream=False) as other,
+    ):
         attached = shop.attach(system=system)
         until(lambda: len(attached.refresh().servers) == 2)
         for name in shop.ports:
@@ -342,7 +345,7 @@ def test_a_sample_of_an_attached_system_needs_force(deployment):
 
 def test_subscribing_needs_force_if_consumers_are_hidden(tmp_path):
     user = f'{{user: blind, password: {PASSWORD}, permissions: {{publish: {{deny: "$JS.API.>"}}}}}}'
-    with Foreign(tmp_path, users=user) as shop:
+    with ExternalNats(tmp_path, users=user) as shop:
         shop.attach("blind", None)
         refused("sub news", CommandError, "consumer", "-f")
         go("sub news -f")
@@ -447,7 +450,7 @@ def test_the_list_of_servers_fits_a_tiny_max_payload(deployment):
 
 
 def test_name_filter_finds_its_server_in_any_reply_order(tmp_path):
-    with Foreign(tmp_path, 2, jetstream=False) as shop:
+    with ExternalNats(tmp_path, 2, jetstream=False) as shop:
         at_first = f"-s {shop.url('admin')}"
         until(lambda: len(go(f"server request variables {at_first}").json()) == 2)
         for name in shop.ports:

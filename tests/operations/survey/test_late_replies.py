@@ -11,7 +11,7 @@ from natslab.loop import run
 from natslab.operations.doctor import leaks
 from natslab.operations.doctor.reports import PollResult
 from natslab.operations.survey import jetstream, paging
-from tests.kit.foreign import PASSWORD, go, until
+from tests.kit.external_nats import PASSWORD, go, until
 from tests.kit.wording import mentions
 from tests.operations.survey.test_harmless import (
     SMALL_PAYLOAD,

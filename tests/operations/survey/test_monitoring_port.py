@@ -12,7 +12,7 @@ from natslab.clients.http_get import PORT_HINT, ResponseTooLarge
 from natslab.errors import ClientError, CommandError
 from natslab.loop import run
 from natslab.operations.survey import monitoring_ports
-from tests.kit.foreign import go
+from tests.kit.external_nats import go
 from tests.kit.monitored import web_server
 from tests.kit.ports import closed_port
 from tests.kit.wording import mentions

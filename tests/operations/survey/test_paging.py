@@ -6,7 +6,7 @@ from natslab.clients.workload import ignore
 from natslab.loop import run
 from natslab.operations.survey import paging
 from tests.kit.deployment import Deployment
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.wording import mentions
 
 JSZ = {"accounts": True, "streams": True, "consumer": True}

@@ -14,7 +14,7 @@ from natslab.tape.event import Snap
 from natslab.tools.bench import replies
 from natslab.tools.bench.meter import WINDOW, Meter
 from natslab.tools.bench.raw_client import BenchError, Message, RawClient, ReadTimeout
-from tests.kit.foreign import until
+from tests.kit.external_nats import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.standalone import Standalone
 from tests.kit.wording import mentions, stable

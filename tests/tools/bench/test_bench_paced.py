@@ -9,7 +9,7 @@ import pytest
 from natslab.clients.direct_get import parse_time
 from natslab.loop import run
 from natslab.tools.bench.replies import ACK
-from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.external_nats import PASSWORD, ExternalNats
 from tests.kit.streams import Bench
 from tests.kit.streams import go as run_line
 from tests.kit.wording import mentions, stable
@@ -88,9 +88,9 @@ def test_kv_put_summary_accounts_for_replaced_values(go: Bench, snapshot) -> Non
 
 
 @pytest.fixture(scope="module")
-def foreign(tmp_path_factory: pytest.TempPathFactory):
+def external(tmp_path_factory: pytest.TempPathFactory):
     """A server with a domain; the account GUEST reaches SHOP's JetStream only under the prefix `shop`."""
-    server = Foreign(tmp_path_factory.mktemp("prefix"))
+    server = ExternalNats(tmp_path_factory.mktemp("prefix"))
     conf = server.folder / "e1.conf"
     subjects = {"$JS.API.>": "shop.>", "$KV.>": "shop.$KV.>", "orders": "to.orders", "$JS.ACK.>": "$JS.ACK.>"}
     exports = [{"service": subject, "response_type": "stream"} for subject in subjects]
@@ -109,19 +109,19 @@ def foreign(tmp_path_factory: pytest.TempPathFactory):
     [("app", "--js-domain hub", "orders"), ("guest", "--js-api-prefix shop", "to.orders")],
 )
 def test_every_jetstream_benchmark_follows_the_prefix(
-    foreign: Foreign, user: str, flag: str, subject: str
+    external: ExternalNats, user: str, flag: str, subject: str
 ) -> None:
-    run_line(f"bench js pub sync orders --create --purge --msgs 1 --server {foreign.url()}")
+    run_line(f"bench js pub sync orders --create --purge --msgs 1 --server {external.url()}")
     lines = [f"js pub {way} {subject}" for way in ("sync --nats-py", "async", "atomic", "fast")]
     lines += ["kv put --nats-py", "kv get --nats-py", "js get sync", "js get batch"]
     lines += ["js fetch --nats-py --batch 20", "js consume", "js ordered"]
     for line in lines:
-        assert run_line(f"bench {line} --msgs 20 {flag} --server {foreign.url(user)}").count == 20, line
+        assert run_line(f"bench {line} --msgs 20 {flag} --server {external.url(user)}").count == 20, line
 
 
-def test_ack_with_a_domain_matches_the_fast_path(foreign: Foreign) -> None:
+def test_ack_with_a_domain_matches_the_fast_path(external: ExternalNats) -> None:
     async def publish() -> bytes:
-        client = await foreign.connect("publisher")
+        client = await external.connect("publisher")
         await client.jetstream().add_stream(name="QUICK", subjects=["quick"])
         return (await client.request("quick", b"", 10)).data
 

@@ -79,15 +79,15 @@ class ExternalServers:
         return self.clients[-1]
 
 
-class Foreign(ExternalServers):
+class ExternalNats(ExternalServers):
     """Servers e1, e2, ... with the users app and viewer (SHOP), admin and watcher (SYS).
 
-    `conf` is added to each configuration, `users` to SHOP. NATSLAB_FOREIGN_SERVER names another program.
+    `conf` is added to each configuration, `users` to SHOP. NATSLAB_EXTERNAL_SERVER names another program.
     """
 
     def __init__(self, folder: Path, servers=1, conf="", users="", jetstream=True, program=None):
         super().__init__(folder, pause=0.05)
-        self.program = program or os.environ.get("NATSLAB_FOREIGN_SERVER") or binary.find()
+        self.program = program or os.environ.get("NATSLAB_EXTERNAL_SERVER") or binary.find()
         self.ports = {f"e{n + 1}": free_port() for n in range(servers)}
         routes = {name: f"127.0.0.1:{free_port()}" for name in self.ports}
         for name, port in self.ports.items():
