@@ -53,7 +53,7 @@ def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureF
     state, scene = player.at(Position(n)), player.scene(Position(n), detail=is_detailed)
     headline, note = ("".join(text for text, _ in runs) for runs in (scene.sentence, scene.note))
     summary = player.view.describe(state)[0]
-    ledger: Ledger = state._ledger
+    ledger: Ledger = state.ledger
     figures = _read_consumers(ledger) if player.name == "acks" else {}
     for name, stream in ledger.streams.items():
         if name in player.filters or (player.name == "stream" and not player.filters):

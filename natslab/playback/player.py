@@ -308,13 +308,13 @@ class Player(Reader):
         """
         with self._lock:
             state = self._seek(n)
-            now, story, ledger = state.now, state.observed, state._ledger
-            state._ledger = ledger if ledger.history else Ledger()
+            now, story, ledger = state.now, state.observed, state.ledger
+            state.ledger = ledger if ledger.history else Ledger()
             state.now, state.observed = 0.0, story and Story(observations=story.observations[-1:])
             try:
                 return self._encode(state)
             finally:
-                state.now, state.observed, state._ledger = now, story, ledger
+                state.now, state.observed, state.ledger = now, story, ledger
 
     def _encoded_scene(self, n: int) -> bytes:
         """Return the visible parts of the scene after event `n`, encoded for comparisons."""
@@ -441,7 +441,7 @@ class Player(Reader):
         for event in events:
             fold(state, event)
             if story is not None:
-                for observation in observe(story.context, event, state._ledger):
+                for observation in observe(story.context, event, state.ledger):
                     if observation.kind == "actor" or self.view.concerns(state, observation):
                         story.add(observation, pictures[max(0, bisect.bisect_left(pictures, event.n) - 1)])
         self._n = events[-1].n

@@ -52,7 +52,7 @@ class Status(NamedTuple):
 
 def list_consumers(state: ViewState, stream: str) -> list[Consumer]:
     """Return a stream's consumers, except those through which the server feeds a mirror or source."""
-    return [each for each in state._ledger.of_stream(stream) if not each.name.startswith(COPYING_CONSUMERS)]
+    return [each for each in state.ledger.of_stream(stream) if not each.name.startswith(COPYING_CONSUMERS)]
 
 
 def is_abandoned(state: ViewState, consumer: Consumer, seq: int) -> bool:
@@ -65,8 +65,8 @@ def is_abandoned(state: ViewState, consumer: Consumer, seq: int) -> bool:
 def find_status(state: ViewState, consumer: Consumer, seq: int, has_worker_left: bool) -> Status:
     """Return a message's state at a consumer. It is due again as soon as its worker has left."""
     cell = consumer.cells.get(seq)
-    words = _WORDS.get(consumer.shown(cell, state.now) if cell else state._ledger.status(consumer, seq), "")
-    if words == "done" and not state._ledger.streams[consumer.stream].holds(seq):
+    words = _WORDS.get(consumer.shown(cell, state.now) if cell else state.ledger.status(consumer, seq), "")
+    if words == "done" and not state.ledger.streams[consumer.stream].holds(seq):
         return Status("removed")  # perhaps by a purge, before any delivery
     if consumer.ack == "none" and words in ("acked", "done"):
         return Status("delivered")
@@ -77,24 +77,24 @@ def find_status(state: ViewState, consumer: Consumer, seq: int, has_worker_left:
     last, due = cell.last, consumer.due(cell)
     if last is None or due is None or due <= state.now:
         return Status(words)
-    if has_worker_left and not consumer.last_chance(cell) and consumer._outlasts_wait(cell):
+    if has_worker_left and not consumer.last_chance(cell) and consumer.outlasts_wait(cell):
         words = "due again"
     return Status(words, (last.ended if cell.state == "nak" else last.since, due))
 
 
 def is_excluded(state: ViewState, consumer: Consumer, seq: int) -> bool:
     """Return whether a message is known not to be for a consumer, because of its filter or its start."""
-    subjects = state._ledger.streams[consumer.stream].subjects
+    subjects = state.ledger.streams[consumer.stream].subjects
     if seq in subjects and not consumer.wants(subjects[seq]):
         return True
-    newest = last_per_subject(state._ledger, consumer) if consumer.newest and seq in subjects else ()
+    newest = last_per_subject(state.ledger, consumer) if consumer.newest and seq in subjects else ()
     is_replaced = any(other > seq and subjects[other] == subjects[seq] for other in newest)
     return is_replaced or seq < consumer.first
 
 
 def count_progress(state: ViewState, consumers: list[Consumer]) -> dict[str, str]:
     """Return the totals of num_ack_pending and num_pending as text, with "≈" before an estimate."""
-    ledger, exact = state._ledger, [state._ledger.find_undelivered(each) for each in consumers]
+    ledger, exact = state.ledger, [state.ledger.find_undelivered(each) for each in consumers]
     pending = sum(
         ledger.count_undelivered(each) if count is None else count
         for each, count in zip(consumers, exact, strict=True)

@@ -88,7 +88,7 @@ class Consumers(msgspec.Struct, omit_defaults=True):
 
     def fold(self, state: ViewState, event: Event) -> Iterator[Receipt]:
         """Apply an event, and yield what it shows about the consumers' clients."""
-        for entry in state._ledger.entries:
+        for entry in state.ledger.entries:
             if entry.kind in _LIFECYCLE and f"{entry.stream}/{entry.consumer}" in self.by_key:
                 consumer = self._update(state, entry.stream, entry.consumer)
                 if not consumer.deleted:
@@ -121,7 +121,7 @@ class Consumers(msgspec.Struct, omit_defaults=True):
         if key not in self.by_key and len(self.by_key) >= MAX_CONSUMERS:
             del self.by_key[max(self.by_key.values(), key=lambda each: each.deleted).key]
         consumer = self.by_key.get(key) or self.by_key.setdefault(key, Consumer(stream, name))
-        record = state._ledger.consumers.get(key)
+        record = state.ledger.consumers.get(key)
         consumer.deleted, consumer.delivered = not record, record.dseq if record else consumer.delivered
         return consumer
 

@@ -98,8 +98,8 @@ class ViewState(msgspec.Struct, kw_only=True):
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
     led_by: dict[str, str] = {}  # RAFT group -> its leader, "" if it has none
     observed: Story | None = None  # kept by the player, if the view has `concerns`
-    _ledger: Ledger = msgspec.field(default_factory=Ledger)  # with a `history` if the view draws from it
-    _HAS_LEDGER: ClassVar[bool] = True
+    ledger: Ledger = msgspec.field(default_factory=Ledger)  # with a `history` if the view draws from it
+    HAS_LEDGER: ClassVar[bool] = True
 
 
 def fold_common(state: ViewState, event: Event) -> None:
@@ -110,8 +110,8 @@ def fold_common(state: ViewState, event: Event) -> None:
     """
     if event.t > state.now:
         state.now = event.t
-    if state._HAS_LEDGER:
-        apply_event(state._ledger, event)
+    if state.HAS_LEDGER:
+        apply_event(state.ledger, event)
     if type(event) not in _COMMON_EVENTS:
         return  # most events; one lookup is much faster than the isinstance calls below
     if state.of and (names := read_names(event)) and names.alias and names.alias in state.of:

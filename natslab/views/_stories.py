@@ -57,7 +57,7 @@ def concerns_streams(state: ViewState, observation: Observation, is_shown: Calla
     if kind == "read":  # of what a stopped worker should have updated
         return any(name in consumer.served for consumer in consumers for name in observation.others)
     # What fails while a worker holds a message explains its nak or its silence.
-    records = (record for record in state._ledger.consumers.values() if is_shown(record.stream))
+    records = (record for record in state.ledger.consumers.values() if is_shown(record.stream))
     holders = (each.client for record in records for each in record.find_held().values() if not each.end)
     return kind in _FAILURES and any(name in observation.actors and not is_user(name) for name in holders)
 

@@ -38,7 +38,7 @@ class ConsumerFates:
         self._record, self._life = stream.records[name], stream.lives[name]
         self._deliveries = [e for e in stream.deliveries if e.consumer == name and e.n >= self._life.n]
         self._new = [event for event in self._deliveries if event.n > self._history.since]
-        self._is_complete = not self._record._is_fast and self._record.dseq <= len(self._deliveries)
+        self._is_complete = not self._record.is_fast and self._record.dseq <= len(self._deliveries)
         # A report can overtake an ack that is on its way.
         self._unacked = (
             self._record.pending if self._is_complete else stream.ledger.count_unacked(self._record)
@@ -88,8 +88,8 @@ class ConsumerFates:
                 "messages that were stored before it was created."
             )
             yield self._describe("deliver policy", sentence, cause, NOTABLE, older)
-        passed = [seq for seq in missed if seq not in unwanted and 0 < record.first <= seq <= record._passed]
-        if passed and record._life[0] in ("created", "recreated") and not record.newest:
+        passed = [seq for seq in missed if seq not in unwanted and 0 < record.first <= seq <= record.passed]
+        if passed and record.life[0] in ("created", "recreated") and not record.newest:
             cause = "It had read further before its filter changed, and an edit does not rewind it."
             yield self._describe("filter", sentence, cause, NOTABLE, passed)
 

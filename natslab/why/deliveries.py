@@ -36,9 +36,9 @@ def _explain(
     current = ledger.consumers.get(consumer.key)
     if current and current.cells.get(cell.seq) is cell:
         return "pending", ""
-    if attempt.wire.startswith("+TERM") or cell._acked:
+    if attempt.wire.startswith("+TERM") or cell.acked_attempt:
         # Outdated reports have made the answer look lost, and no later one has corrected that.
-        return "acked" if cell._acked else "terminated", attempt.wire
+        return "acked" if cell.acked_attempt else "terminated", attempt.wire
     return "forgotten", ""  # by a deletion, a reset or a rollback
 
 

@@ -113,7 +113,7 @@ class Verdicts:
     def _is_starved(self, key: tuple[str, str]) -> bool:
         """Return whether a consumer has delivered nothing during the run of its latest reader."""
         record = self._history.context.ledger.find(*key)
-        return self._served.get(key, 0) <= self._waits[key] and not (record and record._is_fast)
+        return self._served.get(key, 0) <= self._waits[key] and not (record and record.is_fast)
 
     def _is_stopped(self, finding: Finding) -> bool:
         """Return whether a consumer with a reader ends with a backlog that it may not deliver."""

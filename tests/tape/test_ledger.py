@@ -253,7 +253,7 @@ def test_a_view_that_draws_no_history_keeps_little_of_it():
     story.deliver(*range(1, 301))
     story.answer("ack", *range(101, 301))
     story.deliver(301)
-    record = story.read(queue)._ledger.find("ORDERS", "billing")
+    record = story.read(queue).ledger.find("ORDERS", "billing")
     assert (record.waiting, len(story.cells)) == (101, 301)
     assert len(record.cells) <= record.waiting + MIN_TRACKED
 
@@ -291,9 +291,9 @@ def test_a_cumulative_term_leaves_nothing_to_expire():
 def test_a_backlog_is_unknown_while_a_filter_meets_unknown_subjects():
     story = Story(0, filter_subject="a")
     story.store("a", "b")
-    assert story.state._ledger.find_undelivered(story.billing) == 1
+    assert story.state.ledger.find_undelivered(story.billing) == 1
     story.store("", first=5, count=3)
-    assert story.state._ledger.find_undelivered(story.billing) is None
+    assert story.state.ledger.find_undelivered(story.billing) is None
 
 
 def test_a_copied_stream_state_keeps_its_consumers():
@@ -440,7 +440,7 @@ def test_idle_consumers_take_no_room_from_a_busy_one():
 
 def test_a_nak_of_a_counted_message_leaves_it_pending():
     story = Story(60)
-    story.state._ledger.capacity = 0
+    story.state.ledger.capacity = 0
     story.deliver(*range(1, 61))
     story.answer("nak", 60)
     assert (story.billing.waiting, story.billing.pending) == (MIN_TRACKED, 60)

@@ -70,7 +70,7 @@ def _find_order_stream(streams: dict[str, list[str]]) -> str:
 
 def _list_consumers(ledger: Ledger) -> list[tuple[str, str]]:
     """Return the stream and name of each consumer that is durable. Others belong to a command."""
-    return [(c.stream, c.name) for c in tuple(ledger.consumers.values()) if c._is_durable]
+    return [(c.stream, c.name) for c in tuple(ledger.consumers.values()) if c.is_durable]
 
 
 def _list_fills(ledger: Ledger, streams: dict[str, list[str]]) -> list[Action]:

@@ -112,7 +112,7 @@ class Outlook:
 
     def expects_change(self, now: float, horizon: float) -> bool:
         """Return whether an election, an ack wait or a nak's delay may still end before `horizon`."""
-        leaders = {group: leader for group, (leader, _) in self._ledger._reach.leaders.items()}
+        leaders = {group: leader for group, (leader, _) in self._ledger.reach.leaders.items()}
         is_electing = any(
             any(self._has_quorum(name, peers) for name in peers)
             and not self._has_quorum(leaders.get(group, ""), peers)

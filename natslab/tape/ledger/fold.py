@@ -30,15 +30,15 @@ def apply_event(ledger: Ledger, event: Event) -> Sequence[Entry]:
     if ledger.entries:
         ledger.entries = []
     if type(event) in _NAMING_EVENTS:
-        ledger._names.apply(event)
+        ledger.names.apply(event)
     if handler := _HANDLERS.get(type(event)):
         ledger.derived.clear()
         handler(ledger, event)
         for entry in ledger.entries:
             if entry.kind in NEW_LIFE:
-                ledger.consumers[f"{entry.stream}/{entry.consumer}"]._life = entry.kind, event.n
+                ledger.consumers[f"{entry.stream}/{entry.consumer}"].life = entry.kind, event.n
     elif type(event) in _REACH_EVENTS:
-        ledger._reach.apply(event)
+        ledger.reach.apply(event)
     return ledger.entries
 
 
@@ -49,13 +49,13 @@ def _is_late(ledger: Ledger, event: Deliver | Ack) -> bool:
 
 def _on_snap(ledger: Ledger, event: Snap) -> None:
     if event.what == "group":
-        ledger._reach.apply(event)
+        ledger.reach.apply(event)
     else:
         apply_report(ledger, event)
 
 
 def _on_server(ledger: Ledger, event: Server) -> None:
-    ledger._reach.apply(event)
+    ledger.reach.apply(event)
     for consumer in ledger.consumers.values() if event.state in ("down", "up") else ():
         if consumer.place in ("", event.name):
             expect_rollback(consumer)
@@ -85,7 +85,7 @@ def _on_store(ledger: Ledger, event: Store) -> None:
     # A publisher does not know whether its subject was mapped.
     if event.subject and (event.seq not in stream.subjects if event.client else event.count == 1):
         _set_subject(ledger, stream, event.seq, event.subject)
-        if stream._has_new_filter:
+        if stream.has_new_filter:
             restore_passed(ledger, stream.name, event.t)
 
 
@@ -145,7 +145,7 @@ def _on_deliver(ledger: Ledger, event: Deliver) -> None:
         kind = "shared" if known.client else "attributed"
         ledger.entries.append(Entry(kind, event.stream, event.consumer, event.seq))
     is_new_attempt = cell and event.attempt > cell.attempt and event.cseq > consumer.file_dseq
-    if cell and is_new_attempt and cell.t < ledger._reach.find_leader(consumer.key)[1]:
+    if cell and is_new_attempt and cell.t < ledger.reach.find_leader(consumer.key)[1]:
         consumer.floor = min(consumer.floor, event.seq - 1)  # an ack may be lost with the previous leader
     record_delivery(ledger, consumer, event)
 
@@ -160,13 +160,13 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
         return
     if _is_late(ledger, event):
         if event.how == "observed" and event.stream in ledger.streams and not event.removed:
-            deleted_at = ledger._deleted_at.get(f"{event.stream}/{event.consumer}", event.t)
+            deleted_at = ledger.deleted_at.get(f"{event.stream}/{event.consumer}", event.t)
             kind = "void" if event.verb == "ack" and event.t > deleted_at else event.verb
             ledger.entries.append(Entry(kind, event.stream, event.consumer, event.seq))
         return
     consumer, verb = ensure_consumer(ledger, event.stream, event.consumer), event.verb
     consumer.changed = max(consumer.changed, event.t)
-    cell, reach = consumer.cells.get(event.seq), ledger._reach
+    cell, reach = consumer.cells.get(event.seq), ledger.reach
     if (
         reach.has_links
         and verb == "ack"
@@ -174,7 +174,7 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
         and cell.waits
         and reach.is_obstructed(event, consumer.reported_at)
     ):
-        cell._acked, cell._acked_by = event.attempt, event.client
+        cell.acked_attempt, cell.acked_by = event.attempt, event.client
         if cell.last is not None:
             cell.last.by, cell.last.wire = event.client, event.wire
         ledger.entries.append(Entry(verb, event.stream, event.consumer, event.seq))
@@ -190,17 +190,17 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
         return
     entry = Entry(verb, event.stream, event.consumer, event.seq)
     if cell is not None:
-        if verb == "ack" and cell._acked not in (0, event.attempt):
-            entry.earlier = cell._acked_by
+        if verb == "ack" and cell.acked_attempt not in (0, event.attempt):
+            entry.earlier = cell.acked_by
         if before == (cell.state, cell.guessed) and not (verb in ("wpi", "nak") and cell.waits):
             # A redelivery that has crossed an answer still gets one of its own.
             is_first = verb != "ack" and event.client and cell.last and not cell.last.by
-            is_answered = cell._acked or cell.state == "terminated"
+            is_answered = cell.acked_attempt or cell.state == "terminated"
             if verb == "expired" or (is_answered and entry.earlier is None and not is_first):
                 return
             entry.kind = "needless"
         if verb == "ack":
-            cell._acked, cell._acked_by = event.attempt, event.client
+            cell.acked_attempt, cell.acked_by = event.attempt, event.client
     ledger.entries.append(entry)
 
 

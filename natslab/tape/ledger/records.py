@@ -51,7 +51,7 @@ class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
     by: str = ""  # the client that responded
     wire: str = ""
     reason: str = ""
-    _is_overdue: bool = False  # its ack wait is known to have ended, which a redelivery alone does not prove
+    is_overdue: bool = False  # its ack wait is known to have ended, which a redelivery alone does not prove
 
     @property
     def since(self) -> float:
@@ -68,9 +68,9 @@ class Cell(msgspec.Struct, omit_defaults=True, gc=False):
     attempts: list[Attempt] = []
     t: float = 0.0  # tape seconds of the latest update
     guessed: bool = False  # the state is inferred from counters; the cause was not observed
-    _acked: int = 0  # the attempt whose ack was seen last
-    _acked_by: str = ""
-    _has_left: bool = False  # its message left the stream unacked, although the server may still wait for it
+    acked_attempt: int = 0  # the attempt whose ack was seen last
+    acked_by: str = ""
+    has_left: bool = False  # its message left the stream unacked, although the server may still wait for it
 
     @property
     def last(self) -> Attempt | None:
@@ -127,20 +127,20 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
     changed: float = LONG_AGO  # tape seconds of the newest event about it
     skipped_to: int = 0  # the sequence to which a reset has moved it past unacknowledged messages
-    _life: tuple[str, int] = ("created", 0)  # how its life began (see NEW_LIFE), and at which position
-    _report_n: int = 0  # the position of its latest report
-    _filter_subjects: list[str] = []  # as configured; `filters` leaves ">" out
-    _inactive_threshold: float = 0  # seconds; 0 = it stays without clients
-    _is_durable: bool = False
-    _evicted: int = 0  # the highest sequence whose cell was dropped from the history
-    _reported_floor: int = 0
-    _reported_dseq: int = 0
-    _passed: int = 0  # the last sequence that it has read with an earlier filter
-    _most_passed: int = 0  # the highest estimate of that
-    _is_unconfirmed: bool = False  # no current report has followed its leader's restart or election
-    _has_rolled_back: bool = False
-    _is_fast: bool = False  # not every delivery and ack has an event
-    _is_covered: bool = True  # by its ledger's `of`
+    life: tuple[str, int] = ("created", 0)  # how its life began (see NEW_LIFE), and at which position
+    report_n: int = 0  # the position of its latest report
+    filter_subjects: list[str] = []  # as configured; `filters` leaves ">" out
+    inactive_threshold: float = 0  # seconds; 0 = it stays without clients
+    is_durable: bool = False
+    evicted: int = 0  # the highest sequence whose cell was dropped from the history
+    reported_floor: int = 0
+    reported_consumer_seq: int = 0
+    passed: int = 0  # the last sequence that it has read with an earlier filter
+    max_passed: int = 0  # the highest estimate of that
+    is_unconfirmed: bool = False  # no current report has followed its leader's restart or election
+    has_rolled_back: bool = False
+    is_fast: bool = False  # not every delivery and ack has an event
+    is_covered: bool = True  # by its ledger's `of`
 
     @property
     def workers(self) -> list[str]:
@@ -163,10 +163,10 @@ class Consumer(msgspec.Struct, omit_defaults=True):
         return self.memory and self.file_t < 0
 
     @property
-    def _settled_to(self) -> int:
+    def settled_to(self) -> int:
         """The sequence up to which a message without a cell is settled."""
         is_complete = self.accounted >= self.dseq and not (self.runs or self.unlisted)
-        return max(self.floor, min(self._evicted, self.delivered)) if is_complete else self.floor
+        return max(self.floor, min(self.evicted, self.delivered)) if is_complete else self.floor
 
     def wait(self, attempt: int) -> float:
         """Return the seconds allowed to ack the 1-based `attempt`: its backoff step, or else ack_wait."""
@@ -200,7 +200,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
         cell = self.cells.get(seq)
         if cell is not None:
             return cell.state in SETTLED
-        return seq <= (self.delivered if self.ack == "none" else self._settled_to)
+        return seq <= (self.delivered if self.ack == "none" else self.settled_to)
 
     def awaits_ack(self, seq: int) -> bool:
         """Return whether a message is known to be ack pending."""
@@ -209,16 +209,16 @@ class Consumer(msgspec.Struct, omit_defaults=True):
 
     def find_held(self) -> dict[int, Attempt]:
         """Return the latest delivery of each pending message, if it was seen and has not been acked."""
-        cells = self.cells.values() if self.waiting and not self._is_fast else ()
-        return {c.seq: last for c in cells if c.waits and not c._acked and (last := c.last)}
+        cells = self.cells.values() if self.waiting and not self.is_fast else ()
+        return {c.seq: last for c in cells if c.waits and not c.acked_attempt and (last := c.last)}
 
     def last_chance(self, cell: Cell) -> bool:
         """Return whether the cell has reached max_deliver, so that it will not be delivered again."""
         return 0 < self.max_deliver <= cell.attempt
 
-    def _outlasts_wait(self, cell: Cell) -> bool:
+    def outlasts_wait(self, cell: Cell) -> bool:
         """Return whether it would still exist after a cell's ack wait, even if it had no clients."""
-        return not 0 < self._inactive_threshold < self.wait(cell.attempt)
+        return not 0 < self.inactive_threshold < self.wait(cell.attempt)
 
     def wants(self, subject: str) -> bool:
         """Return whether `subject` matches the consumer's filters; True if it has none."""
@@ -239,7 +239,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     reported_at: float = -1.0
     active: float = 0.0  # tape seconds of the newest event
     dropped: float = LONG_AGO  # tape seconds of the newest removal
-    _has_new_filter: bool = False  # a consumer's filter has changed
+    has_new_filter: bool = False  # a consumer's filter has changed
 
     @property
     def messages(self) -> int:
@@ -298,9 +298,9 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     busy: dict[str, bool] = {}  # those that need a share of the capacity -> whether `of` covers them
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer that `of` covers
     gone: list[str] = []  # the keys of recently deleted consumers
-    _deleted_at: dict[str, float] = {}  # the tape seconds by which each of those was deleted
-    _reach: Reach = msgspec.field(default_factory=Reach)
-    _names: ClientNames = msgspec.field(default_factory=ClientNames)
+    deleted_at: dict[str, float] = {}  # the tape seconds by which each of those was deleted
+    reach: Reach = msgspec.field(default_factory=Reach)
+    names: ClientNames = msgspec.field(default_factory=ClientNames)
 
     @cached_property
     def entries(self) -> list[Entry]:
@@ -348,7 +348,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
             return "flight"
         stream = self.streams[consumer.stream]
         subject = stream.subjects.get(seq)
-        if seq < consumer.first or seq <= consumer._passed:
+        if seq < consumer.first or seq <= consumer.passed:
             return ""
         if consumer.filters and (subject is None or not consumer.wants(subject)):
             return ""
@@ -371,7 +371,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
         if consumer.newest:
             return None
         stream = self.streams[consumer.stream]
-        start = max(consumer.delivered + 1, consumer._passed + 1, consumer.first, stream.first)
+        start = max(consumer.delivered + 1, consumer.passed + 1, consumer.first, stream.first)
         total = stream.within(start, stream.last)
         if not consumer.filters or not total:
             return total

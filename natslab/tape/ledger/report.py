@@ -106,10 +106,10 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if not consumer.first and not floor.consumer_seq and floor.stream_seq:
         # Until the first ack, the floor is just before the consumer's first sequence.
         consumer.first = floor.stream_seq + 1
-    if (consumer.reported and consumer.filters != filters) or consumer._most_passed > consumer.delivered:
-        consumer._passed = _find_passed(ledger, consumer, report.num_pending)
-        consumer._most_passed = max(consumer._most_passed, consumer._passed)
-        ledger.streams[stream]._has_new_filter = True
+    if (consumer.reported and consumer.filters != filters) or consumer.max_passed > consumer.delivered:
+        consumer.passed = _find_passed(ledger, consumer, report.num_pending)
+        consumer.max_passed = max(consumer.max_passed, consumer.passed)
+        ledger.streams[stream].has_new_filter = True
     consumer.reported = {
         "pending": report.num_ack_pending,
         "redelivered": report.num_redelivered,
@@ -117,8 +117,8 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
         "waiting": report.num_waiting,
         "bound": int(bool(report.push_bound)),
     }
-    consumer.reported_at, consumer._report_n = event.t, event.n
-    consumer._reported_floor, consumer._reported_dseq = floor.stream_seq, delivered.consumer_seq
+    consumer.reported_at, consumer.report_n = event.t, event.n
+    consumer.reported_floor, consumer.reported_consumer_seq = floor.stream_seq, delivered.consumer_seq
     if event.t >= consumer.changed:
         consumer.undelivered = report.num_pending
     _check_disputed(ledger, consumer, event.t)
@@ -136,7 +136,7 @@ def _reopen_below_floor(ledger: Ledger, consumer: Consumer) -> None:
     if missing <= 0 or consumer.reported_at < max(consumer.changed, stream.dropped) or stream.dropped < 0:
         return
     inferred = [cell for cell in consumer.cells.values() if cell.guessed and cell.state == "acked"]
-    if consumer.accounted < consumer.dseq or any(cell.seq > consumer._reported_floor for cell in inferred):
+    if consumer.accounted < consumer.dseq or any(cell.seq > consumer.reported_floor for cell in inferred):
         return
     if len(inferred) > missing:
         inferred = [cell for cell in inferred if stream.holds(cell.seq)]
@@ -148,10 +148,10 @@ def restore_passed(ledger: Ledger, stream: str, t: float) -> None:
     """Correct how far a stream's consumers have read, if their reports overtook a message stored at `t`."""
     for consumer in ledger.of_stream(stream):
         if t - consumer.reported_at >= LAG:  # the report did not count this message, so its estimate stands
-            consumer._most_passed = consumer._passed
-        if consumer._most_passed > max(consumer._passed, consumer.delivered):
+            consumer.max_passed = consumer.passed
+        if consumer.max_passed > max(consumer.passed, consumer.delivered):
             estimate = _find_passed(ledger, consumer, consumer.reported["stored"])
-            consumer._passed = min(consumer._most_passed, estimate)
+            consumer.passed = min(consumer.max_passed, estimate)
 
 
 def _find_passed(ledger: Ledger, consumer: Consumer, num_pending: int) -> int:
@@ -175,7 +175,7 @@ def _set_leader(consumer: Consumer, server: str) -> None:
 
 def expect_rollback(consumer: Consumer) -> None:
     """Trust the next report over earlier events, because a restarted or new leader may remember less."""
-    consumer.changed, consumer._is_unconfirmed = LONG_AGO, True
+    consumer.changed, consumer.is_unconfirmed = LONG_AGO, True
     consumer.disputed.clear()
 
 
@@ -184,12 +184,12 @@ def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> No
     consumer.ack = config.ack_policy
     consumer.ack_wait = config.ack_wait / 1e9 or 30.0
     consumer.backoff = [wait / 1e9 for wait in config.backoff or ()]
-    consumer._inactive_threshold = config.inactive_threshold / 1e9
-    consumer._is_durable = bool(config.durable_name)
+    consumer.inactive_threshold = config.inactive_threshold / 1e9
+    consumer.is_durable = bool(config.durable_name)
     consumer.max_deliver = config.max_deliver or -1
     consumer.limit = config.max_ack_pending or -1
     consumer.filters = [subject for subject in config.filters if subject != ">"]
-    consumer._filter_subjects = config.filters
+    consumer.filter_subjects = config.filters
     consumer.push = bool(config.deliver_subject)
     consumer.memory = config.mem_storage or ledger.streams[consumer.stream].memory
     consumer.newest = config.deliver_policy == "last_per_subject"
@@ -215,8 +215,8 @@ def _set_position(
         consumer.first = consumer.skipped_to = delivered + 1
         consumer.cells = {n: cell for n, cell in consumer.cells.items() if cell.state in SETTLED}
         consumer.waiting, consumer.runs = 0, []
-    if live and consumer._is_unconfirmed and (t >= consumer.file_t or dseq >= consumer.file_dseq):
-        fresh, consumer._is_unconfirmed = True, False
+    if live and consumer.is_unconfirmed and (t >= consumer.file_t or dseq >= consumer.file_dseq):
+        fresh, consumer.is_unconfirmed = True, False
     if fresh and (dseq < consumer.dseq or delivered < consumer.delivered):
         _roll_back(ledger, consumer, dseq, delivered)
     consumer.dseq, consumer.delivered = max(consumer.dseq, dseq), max(consumer.delivered, delivered)
@@ -242,11 +242,11 @@ def _roll_back(ledger: Ledger, consumer: Consumer, dseq: int, delivered: int) ->
     consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
     consumer.dseq, consumer.delivered, consumer.accounted = dseq, delivered, dseq
     consumer.file_dseq = min(consumer.file_dseq, dseq)
-    consumer._most_passed = consumer._passed = min(consumer._passed, delivered)
+    consumer.max_passed = consumer.passed = min(consumer.passed, delivered)
     consumer.first, consumer.skipped_to, consumer.resumes = (
         min(seq, delivered + 1) for seq in (consumer.first, consumer.skipped_to, consumer.resumes)
     )
-    consumer._has_rolled_back = True
+    consumer.has_rolled_back = True
     ledger.entries.append(Entry("rolled back", consumer.stream, consumer.name, delivered + 1))
 
 
@@ -298,7 +298,7 @@ def _on_file_report(ledger: Ledger, event: Snap, report: StateFile) -> None:
     if ledger.is_gone(stream, name):
         return
     consumer = ensure_consumer(ledger, stream, name)
-    consumer._is_fast = not report.singly
+    consumer.is_fast = not report.singly
     if report.floor is None:
         return  # it has no state file
     _set_leader(consumer, event.place)
@@ -460,7 +460,7 @@ def _count_attempts(consumer: Consumer, count: int) -> int:
 def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
     """Discard a reset consumer's deliveries, except the settled ones before its new position."""
     old, seq = ledger.consumers.get(f"{report.stream}/{report.consumer}"), report.seq
-    if old is None or not (old.dseq or old.cells or old._has_rolled_back):  # its state file may come first
+    if old is None or not (old.dseq or old.cells or old.has_rolled_back):  # its state file may come first
         return  # it was recreated instead
     skips = seq > max(old.floor + 1, old.first)  # those messages would look acked
     ledger.consumers[old.key] = replace(
@@ -471,8 +471,8 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
         floor=seq - 1,
         delivered=seq - 1,
         resumes=seq,
-        _passed=min(old._passed, seq - 1),
-        _most_passed=min(old._passed, seq - 1),
+        passed=min(old.passed, seq - 1),
+        max_passed=min(old.passed, seq - 1),
         changed=max(old.changed, event.t),
         runs=[],
         disputed={},
@@ -507,11 +507,11 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
             report.action == "create"
             and old.dseq
             and old.reported_at >= old.changed
-            and not old._reported_dseq
+            and not old.reported_consumer_seq
         ):
             # Without that report it may be an update, which a cluster announces in the same way.
             since = ledger.streams[stream].last
-            new = Consumer(stream, name, changed=event.t, since=since, _is_covered=old._is_covered)
+            new = Consumer(stream, name, changed=event.t, since=since, is_covered=old.is_covered)
             ledger.consumers[old.key] = new
             ledger.entries.append(Entry("recreated", stream, name))
 
@@ -519,10 +519,10 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
 def _forget_consumer(ledger: Ledger, stream: str, name: str, t: float, kind: str = "deleted") -> None:
     """Remove a consumer that was deleted by tape time `t`, if present, with an entry of this kind."""
     if old := ledger.consumers.pop(f"{stream}/{name}", None):
-        if old._is_covered:
+        if old.is_covered:
             ledger.deleted[stream] = name
         ledger.busy.pop(old.key, None)
         ledger.gone = [*ledger.gone[-MAX_GONE:], old.key]
-        times = ledger._deleted_at | {old.key: t}
-        ledger._deleted_at = {key: times[key] for key in ledger.gone if key in times}
+        times = ledger.deleted_at | {old.key: t}
+        ledger.deleted_at = {key: times[key] for key in ledger.gone if key in times}
         ledger.entries.append(Entry(kind, stream, name))

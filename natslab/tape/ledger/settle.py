@@ -36,7 +36,7 @@ def ensure_consumer(ledger: Ledger, stream: str, name: str) -> Consumer:
     key = f"{stream}/{name}"
     if key not in ledger.consumers:
         since, is_covered = ledger.ensure_stream(stream).last, ledger.covers(stream, name)
-        ledger.consumers[key] = Consumer(stream=stream, name=name, since=since, _is_covered=is_covered)
+        ledger.consumers[key] = Consumer(stream=stream, name=name, since=since, is_covered=is_covered)
         if is_covered:
             ledger.deleted.pop(stream, None)
         ledger.entries.append(Entry("created", stream, name))
@@ -99,8 +99,8 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
             wait = consumer.wait(previous.n)
             previous.end, previous.ended = "expired", min(event.t, previous.since + wait)
             # The wait begins a little before the receipt.
-            previous._is_overdue = (
-                bool(consumer.reported) and not cell._acked and event.t - previous.since >= 0.9 * wait
+            previous.is_overdue = (
+                bool(consumer.reported) and not cell.acked_attempt and event.t - previous.since >= 0.9 * wait
             )
         consumer.accounted += event.cseq > consumer.file_dseq or not event.cseq
         attempt = Attempt(n=event.attempt, t=event.t, inferred=event.how == "inferred")
@@ -164,7 +164,7 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
         if cell.state == "flight" or cell.state == "expired":
             if last is not None:
                 last.wpi = [*last.wpi[-19:], event.t]
-                last.end, last._is_overdue = "", False
+                last.end, last.is_overdue = "", False
             set_state(consumer, cell, "flight")
         return
     if event.verb == "exhausted":
@@ -180,7 +180,7 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
         # A late ack of an earlier attempt ends the current one as well.
         last.timed_out_at = last.ended if last.end == "expired" else last.timed_out_at
         last.end, last.ended, last.delay = end, event.t, event.delay
-        last._is_overdue |= end == "expired"
+        last.is_overdue |= end == "expired"
         last.by, last.wire, last.reason = event.client, event.wire, event.reason
     set_state(consumer, cell, end)
     cell.guessed = False
@@ -216,7 +216,7 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
 
     Also store `guessed` in the cell, end its open attempt, and update the consumer's pending count.
     """
-    if guessed and cell._has_left:
+    if guessed and cell.has_left:
         mark_removed(consumer, cell, t)
         return
     # Outdated reports can make a term look lost, although it did reach the server.
@@ -235,7 +235,7 @@ def mark_removed(consumer: Consumer, cell: Cell, t: float) -> None:
     Also update the consumer's pending count, and drop the sequence from its `disputed`.
     """
     set_state(consumer, cell, "removed")
-    cell.guessed, cell._has_left, cell.t = False, True, max(cell.t, t)
+    cell.guessed, cell.has_left, cell.t = False, True, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
         cell.last.end, cell.last.ended = "removed", t
     consumer.disputed.pop(cell.seq, None)
@@ -270,21 +270,21 @@ def add_cell(ledger: Ledger, consumer: Consumer, seq: int) -> Cell | None:
 
     Return None, adding nothing, if none can be evicted.
     """
-    cells, is_drawn = consumer.cells, consumer._is_covered and ledger.history
+    cells, is_drawn = consumer.cells, consumer.is_covered and ledger.history
     history = MIN_TRACKED if is_drawn else min(MIN_TRACKED, _SHARED_HISTORY // len(ledger.consumers))
     limit, ended = MIN_TRACKED, len(cells) - consumer.waiting
     if len(cells) >= MIN_TRACKED:
-        ledger.busy[consumer.key] = consumer._is_covered
-        sharers = sum(ledger.busy.values()) if consumer._is_covered else len(ledger.busy)
+        ledger.busy[consumer.key] = consumer.is_covered
+        sharers = sum(ledger.busy.values()) if consumer.is_covered else len(ledger.busy)
         history = max(history, ledger.history // sharers) if is_drawn else history
-        limit = max(limit, history if consumer._is_fast else ledger.capacity // sharers)
+        limit = max(limit, history if consumer.is_fast else ledger.capacity // sharers)
     is_full = len(cells) >= limit
     if ended and (is_full or ended >= history):
         # Several go at once, which saves searches and shrinks the history after a burst of acks.
         old = (s for s, c in cells.items() if c.state in SETTLED or (c.state == "exhausted" and not is_drawn))
         for each in list(islice(old, 1 if is_full else ended - history + _EVICTED)):
             del cells[each]
-            consumer._evicted, is_full = max(consumer._evicted, each), False
+            consumer.evicted, is_full = max(consumer.evicted, each), False
     if is_full:
         return None
     cell = consumer.cells[seq] = Cell(seq=seq, state="new")

@@ -87,7 +87,7 @@ def on_consumer_report(context: Context, event: Snap) -> Iterator[Observation]:
                 observation.detail = pluralize(report.num_pending, "message")
         yield observation
     yield from _set_paused(consumer, stream, name, paused=report.paused)
-    if context.find_record(stream, name)._is_fast and delivered > consumer.counted:
+    if context.find_record(stream, name).is_fast and delivered > consumer.counted:
         yield Observation("delivered", stream, name, count=delivered - consumer.counted)
         consumer.counted = delivered
 
@@ -193,7 +193,7 @@ def _on_audit(context: Context, report: Advisory, t: float) -> Iterator[Observat
             remember(context.ensure_stream(name + account).deleters, body.seq, (client, not body.no_erase))
     elif (name := report.subject.partition(".API.STREAM.PURGE.")[2]) and report.purged is not None:
         stream = context.ensure_stream(name + account)
-        stream._purged = (stream._purged or 0) + report.purged
+        stream.purged = (stream.purged or 0) + report.purged
     elif request := _AUDITED.search(report.subject):
         name = request[2] + account
         kinds = "deleted" if request[1] == "DELETE" else "created,settings changed"

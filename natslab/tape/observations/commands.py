@@ -51,7 +51,7 @@ def on_mark(context: Context, event: Mark) -> Iterator[Observation]:
 
 def _find_programs(context: Context, name: str) -> list[str]:
     """Return the labels of the running copies of the program `name`, or else of the snippet called that."""
-    running = [context.ledger._names.find(label) for label in context.programs]
+    running = [context.ledger.names.find(label) for label in context.programs]
     copies = [each for each in running if not each.alias and each.label.partition("#")[0] == name]
     program = context.find_program(name)
     return [each.label for each in copies or [each for each in running if each.is_called(program)]]

@@ -66,8 +66,8 @@ class Stream(Asset, omit_defaults=True):
     is_restoring: bool = False
     resumed: int = 0  # the first sequence with a PubAck since the restore began
     has_restarted: bool = False  # its server, since the stream was last reported
-    _void_acks: dict[int, tuple[str, str]] = {}  # sequence -> the deleted consumer, and the client that acked
-    _purged: int | None = None  # the messages that purges have reported, and no Drop has shown yet
+    void_acks: dict[int, tuple[str, str]] = {}  # sequence -> the deleted consumer, and the client that acked
+    purged: int | None = None  # the messages that purges have reported, and no Drop has shown yet
 
     @property
     def origin(self) -> str:
@@ -93,12 +93,12 @@ class Context(CoreContext, dict=True):
 
     def find_program(self, client: str) -> str:
         """Return the label of the program that a client belongs to, or else its own."""
-        return self.ledger._names.find_program(client)
+        return self.ledger.names.find_program(client)
 
     def find_backlog(self, stream: str, name: str) -> int | None:
         """Return the number of messages that a consumer has yet to deliver; None if it is unknown."""
         record = self.ledger.find(stream, name)
-        return self.ledger.find_undelivered(record) if record and not record._is_fast else None
+        return self.ledger.find_undelivered(record) if record and not record.is_fast else None
 
     def ensure_stream(self, name: str) -> Stream:
         """Return a stream, which is added if it is new."""

@@ -30,7 +30,7 @@ class CoreContext(ClusterContext):
     subscribers: dict[str, tuple[str, bool]] = {}  # pattern -> its latest client, and whether it is open
     spans: dict[str, tuple[float, float]] = {}  # pattern -> tape seconds of its latest opening and change
     members: dict[str, int] = {}  # "pattern queue" -> the number of its subscriptions
-    _counted: dict[str, bool] = {}  # "pattern queue client sid" -> whether it is among the `members`
+    counted: dict[str, bool] = {}  # "pattern queue client sid" -> whether it is among the `members`
     unconfirmed: dict[str, tuple[str, str]] = {}  # client -> the subject and payload that await a PubAck
     missed: tuple[str, str] | None = None  # the latest of those whose client stopped waiting
     clusters: dict[str, str] = {}  # by server

@@ -67,7 +67,7 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
         observation.kind, observation.attempt = "redelivered", event.attempt
         cell = record.cells.get(event.seq)
         if cell and cell.attempts[1:] and (previous := cell.attempts[-2]).n == event.attempt - 1:
-            observation.others = (cell._acked_by if previous.end == "acked" else previous.client,)
+            observation.others = (cell.acked_by if previous.end == "acked" else previous.client,)
             observation.reason, observation.evidence = _explain_redelivery(consumer, record, cell, fate)
         if observation.reason == "ack lost":
             stream.acked.pop(event.seq, None)
@@ -101,10 +101,10 @@ def _explain_redelivery(
         return "skipped", ""
     if previous.end == "nak":
         return _explain_nak(record, previous, current.t)
-    if cell._acked and (previous.end == "acked" or cell._acked == previous.n):
-        is_late = previous.timed_out_at or any(each._is_overdue for each in cell.attempts[:-2])
+    if cell.acked_attempt and (previous.end == "acked" or cell.acked_attempt == previous.n):
+        is_late = previous.timed_out_at or any(each.is_overdue for each in cell.attempts[:-2])
         return ("ack too late", format_ack_wait(consumer)) if is_late else ("ack lost", "")
-    if record._is_fast or not previous._is_overdue:
+    if record.is_fast or not previous.is_overdue:
         return "", ""
     if fate:
         return f"holder {fate}", format_ack_wait(consumer)
@@ -130,12 +130,12 @@ def _take_void_ack(stream: Stream, record: records.Consumer, event: Deliver) -> 
     if stream.config.get("retention") == "workqueue" and event.seq in stream.acked:
         # It would have removed the message, so a deletion has overtaken an ack that was sent in time.
         name, client, n = stream.acked[event.seq]
-        if record._life[0] in ("created", "recreated") and record._life[1] > n:
+        if record.life[0] in ("created", "recreated") and record.life[1] > n:
             del stream.acked[event.seq]
             return name, client
-    name, client = stream._void_acks.get(event.seq, ("", ""))
+    name, client = stream.void_acks.get(event.seq, ("", ""))
     if name == event.consumer or _is_same_client(client, event.client):
-        return stream._void_acks.pop(event.seq, None)
+        return stream.void_acks.pop(event.seq, None)
     return None
 
 
@@ -145,7 +145,7 @@ def _explain_repeat(
     """Return why an acked message has a first delivery; no reason if another application simply reads it."""
     name, client, n = stream.acked[event.seq]
     if name == event.consumer:
-        return _NEW_LIVES.get(record._life[0], "") if record._life[1] > n else "", ""
+        return _NEW_LIVES.get(record.life[0], "") if record.life[1] > n else "", ""
     earlier = stream.consumers.get(name, Consumer())
     if not consumer.exists or consumer.config.get("ack_policy") == "none":
         return "", ""
@@ -177,7 +177,7 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
     observation, last = _describe("acked", event), attempts[-1]
     if entries[-1].kind == "void":
         observation.kind, observation.reason = "void ack", "no consumer"
-        remember(context.streams[event.stream]._void_acks, event.seq, (event.consumer, event.client))
+        remember(context.streams[event.stream].void_acks, event.seq, (event.consumer, event.client))
     elif verb == "ack":
         _classify_ack(consumer, attempts, entries, event, observation)
         if not last.inferred and last.client == event.client != "":
@@ -185,7 +185,7 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
         if record.ack != "none":  # otherwise the consumer ignores it
             remember(context.streams[event.stream].acked, event.seq, (event.consumer, event.client, event.n))
     elif verb == "expired":
-        if cell._acked:
+        if cell.acked_attempt:
             return
         observation.kind, observation.detail = "ack wait expired", format_ack_wait(consumer)
         observation.actors = credit(last.client)
@@ -222,14 +222,14 @@ def _classify_ack(
     """Refine the observation of an ack that is repeated, late or cumulative."""
     last = attempts[-1]
     if (earlier := entries[-1].earlier) is not None:
-        is_slow = any(each._is_overdue and each.n < last.n for each in attempts)
+        is_slow = any(each.is_overdue and each.n < last.n for each in attempts)
         observation.kind, observation.attempt = "acked again", max(last.n, event.attempt)
         observation.reason, observation.evidence = "slow ack" if is_slow else "", format_ack_wait(consumer)
         observation.others = (earlier,)
-    elif event.attempt < last.n and any(each._is_overdue for each in attempts):
+    elif event.attempt < last.n and any(each.is_overdue for each in attempts):
         observation.kind, observation.detail = "late ack", format_ack_wait(consumer)
         observation.reason, observation.others = "delivered again", (last.client,)
-    elif last._is_overdue and entries[-1].kind == "ack":
+    elif last.is_overdue and entries[-1].kind == "ack":
         observation.kind, observation.detail = "late ack", format_ack_wait(consumer)
         observation.significance = NOTABLE
     if entries[0].kind == "covered":

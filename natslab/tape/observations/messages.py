@@ -30,8 +30,8 @@ def on_subscription(context: Context, event: Sub) -> Iterator[Observation]:
             observation.detail, observation.evidence = clip(event.queue), _name_server(context, event.place)
         key, is_open = f"{event.subject} {event.queue}", event.state == "open"
         identity = f"{key} {event.client} {event.sid}"
-        if context._counted.get(identity) != is_open:  # one that gets a limit is reported again
-            remember(context._counted, identity, is_open)
+        if context.counted.get(identity) != is_open:  # one that gets a limit is reported again
+            remember(context.counted, identity, is_open)
             remember(context.members, key, context.members.get(key, 0) + (1 if is_open else -1))
         yield observation
 

@@ -269,9 +269,9 @@ def _count_purged(stream: Stream, event: Drop) -> int:
 
     A purge up to a sequence beyond the last skips the sequences between, which look like unseen messages.
     """
-    if (reported := stream._purged) is None:
+    if (reported := stream.purged) is None:
         return event.count
-    stream._purged = max(0, reported - event.count)
+    stream.purged = max(0, reported - event.count)
     unseen = max(0, max(event.seq, event.last) - stream.last)
     return min(event.count, max(reported, event.count - unseen))
 

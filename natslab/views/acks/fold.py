@@ -11,6 +11,6 @@ from natslab.views.acks.steps import record_change
 def fold(state: State, event: Event) -> None:
     """Apply one event to the shared fields and the ledger of `state`."""
     fold_common(state, event)
-    for entry in state._ledger.entries:
-        if state._ledger.covers(entry.stream, entry.consumer):
+    for entry in state.ledger.entries:
+        if state.ledger.covers(entry.stream, entry.consumer):
             record_change(state, entry, event.t)

@@ -41,23 +41,23 @@ class State(ViewState, kw_only=True):
     @per_render
     def streams(self) -> dict[str, Stream]:
         """The streams by name."""
-        return {name: each for name, each in self._ledger.streams.items() if self._ledger.covers(name)}
+        return {name: each for name, each in self.ledger.streams.items() if self.ledger.covers(name)}
 
     @property
     @per_render
     def consumers(self) -> dict[str, Consumer]:
         """The consumers by key, such as "ORDERS/billing"."""
-        return {key: each for key, each in self._ledger.consumers.items() if each._is_covered}
+        return {key: each for key, each in self.ledger.consumers.items() if each.is_covered}
 
     @property
     def deleted(self) -> dict[str, str]:
         """The most recently deleted consumer of each stream."""
-        return self._ledger.deleted
+        return self.ledger.deleted
 
     @property
     def gone(self) -> list[str]:
         """The keys of recently deleted consumers."""
-        return [key for key in self._ledger.gone if self._ledger.covers(*key.rsplit("/", 1))]
+        return [key for key in self.ledger.gone if self.ledger.covers(*key.rsplit("/", 1))]
 
     def consumer(self, stream: str, name: str) -> Consumer:
         """Return the named consumer of a stream; raise KeyError if it is unknown."""
@@ -65,7 +65,7 @@ class State(ViewState, kw_only=True):
 
     def is_gone(self, stream: str, name: str) -> bool:
         """Return whether a consumer is known to be deleted."""
-        return self._ledger.is_gone(stream, name)
+        return self.ledger.is_gone(stream, name)
 
     def of_stream(self, stream: str) -> list[Consumer]:
         """Return the consumers of a stream, in the order in which they were first seen."""
@@ -73,11 +73,11 @@ class State(ViewState, kw_only=True):
 
     def status(self, consumer: Consumer, seq: int) -> str:
         """Return a message's status at a consumer: a cell state, "stored", "settled", or "" for none."""
-        return self._ledger.status(consumer, seq)
+        return self.ledger.status(consumer, seq)
 
     def stored(self, consumer: Consumer) -> int:
         """Return the number of messages that the consumer has not delivered yet: the server's num_pending."""
-        return self._ledger.stored(consumer)
+        return self.ledger.stored(consumer)
 
     def totals(self, stream: str, consumer: str) -> Totals:
         """Return the named consumer's message counts by state; when idle they match the server's counters."""
@@ -122,7 +122,7 @@ def count_untracked_settled(state: State, consumer: Consumer) -> int:
     a, b = max(consumer.first, 1), consumer.delivered
     cells = sum(1 for s in consumer.cells if a <= s <= b)
     runs = consumer.pending - consumer.waiting
-    has_gaps = consumer.newest or consumer._passed or not consumer.first
+    has_gaps = consumer.newest or consumer.passed or not consumer.first
     if has_gaps or (consumer.filters and not _all_subjects_known(stream, a, b)):
         # Only the number of delivered messages is known, not their sequences.
         return max(0, consumer.dseq - consumer.repeats - len(consumer.cells) - runs)
@@ -153,4 +153,4 @@ def _all_subjects_known(stream: Stream, a: int, b: int) -> bool:
 
 def start(of: tuple[str, ...] = ()) -> State:
     """Return an empty state. `of` is a stream name, then consumer names; empty means everything."""
-    return State(of=of, _ledger=Ledger(of, MAX_TRACKED, MAX_TRACKED))
+    return State(of=of, ledger=Ledger(of, MAX_TRACKED, MAX_TRACKED))

@@ -60,7 +60,7 @@ def step(state: State) -> str:
 
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is about the view's streams and consumers, or a fault."""
-    return concerns_streams(state, observation, lambda name: state._ledger.covers(name, observation.consumer))
+    return concerns_streams(state, observation, lambda name: state.ledger.covers(name, observation.consumer))
 
 
 def keeps_headline(state: State) -> bool:

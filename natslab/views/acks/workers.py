@@ -74,7 +74,7 @@ def draw_workers(
         for seq in sorted(held.keys() & columns.keys()):
             d = f"M{px(columns[seq])} {px(start)}V{px(top - 26)}L{px(x)} {px(top)}"
             box.path(f"line/{seq}", d, f"{_STYLES[held[seq]][1]} none", 1.5)
-        fate = absent.get(state._ledger._names.find_program(name), "")
+        fate = absent.get(state.ledger.names.find_program(name), "")
         fate = "killed" if absent.get(name) == "killed" else fate
         fate = "disconnected" * bool(held) if fate == "closed" else fate
         is_partial = has_unseen and consumer.clients[name] >= MIN_BURST

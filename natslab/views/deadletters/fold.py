@@ -17,11 +17,11 @@ MAX_LETTERS, MAX_MESSAGES, MAX_ATTEMPTS = 200, 2_000, 20  # the newest are kept
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
-    for entry in state._ledger.entries:
+    for entry in state.ledger.entries:
         if entry.kind in NEW_LIFE:
             _forget_answers(state, entry)
         elif entry.kind == "delivered" and state.letters:  # a wider filter may have reached an old one
-            record = state._ledger.consumers[f"{entry.stream}/{entry.consumer}"]
+            record = state.ledger.consumers[f"{entry.stream}/{entry.consumer}"]
             if record.ack == "none" or record.awaits_ack(entry.seq):
                 _revive(state, _ensure_message(state, entry.stream, entry.seq), entry.consumer)
         elif isinstance(event, Ack) and entry.kind != "wpi" and state.shows(entry.stream, entry.consumer):
@@ -45,7 +45,7 @@ def fold(state: State, event: Event) -> None:
 
 def _forget_answers(state: State, entry: Entry) -> None:
     """Forget what a consumer did with the messages that it may deliver again in its new life."""
-    record = state._ledger.consumers[f"{entry.stream}/{entry.consumer}"]
+    record = state.ledger.consumers[f"{entry.stream}/{entry.consumer}"]
     for message in state.messages.values():
         is_ahead = message.stream == entry.stream and message.seq >= (entry.seq or record.first)
         if not is_ahead or message.gone:
@@ -99,7 +99,7 @@ def _record_answer(state: State, entry: Entry, event: Ack) -> None:
     """
     message, verb, attempt = _ensure_message(state, entry.stream, entry.seq), entry.kind, event.attempt
     if verb == "covered":
-        cell = state._ledger.consumers[f"{entry.stream}/{entry.consumer}"].cells.get(entry.seq)
+        cell = state.ledger.consumers[f"{entry.stream}/{entry.consumer}"].cells.get(entry.seq)
         verb, attempt = "ack", cell.attempt if cell else 1
     elif verb == "needless":  # after max_deliver, an answer still tells what the worker made of it
         verb = event.verb if message_key(entry.stream, entry.seq, entry.consumer) in state.letters else ""

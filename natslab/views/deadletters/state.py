@@ -148,4 +148,4 @@ def select_trails(trails: list[Trail], limit: int = MAX_ROWS) -> list[Trail]:
 
 def start(of: tuple[str, ...]) -> State:
     """Return an empty state; `of` is a stream name optionally followed by consumers, or () for all."""
-    return State(of=of, _ledger=Ledger(of))
+    return State(of=of, ledger=Ledger(of))

@@ -29,7 +29,7 @@ def locate_slot(row: Row, seq: int = 0) -> float:
 def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> str:
     """Return the latest dot to travel to a stream, or back to these consumers. Counts wait for it."""
     for key, trip in reversed(state.trips.items()):
-        is_answer = trip.kind != "deliver" and trip._consumer_name in consumers
+        is_answer = trip.kind != "deliver" and trip.consumer_name in consumers
         if trip.channel == row.key and (trip.kind == "send" or is_answer):
             return key
     return ""
@@ -72,7 +72,7 @@ def draw_consumers(state: State, options: Options, row: Row) -> Iterator[Mark]:
             y = entry.box.y + entry.box.port
             for seq in row.sequences:
                 yield _draw_message(state, options, row, entry.consumer, seq, y)
-            yield from _draw_gaps(row, state._ledger.streams[row.channel.name], entry.key, y)
+            yield from _draw_gaps(row, state.ledger.streams[row.channel.name], entry.key, y)
 
 
 def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
@@ -96,7 +96,7 @@ def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
         pen.label(f"line/{i}", left, y := y + SMALL_LINE, line, "t11 ink2", max_width=room)
     y = box.y + box.port + 18 if entry.has_dots else y
     draw_legend(pen, entry.legend, (left, y), room, find_latest_trip(state, row, entry.names))
-    consumers = [each for n in entry.names if (each := state._ledger.find(stream, n))]
+    consumers = [each for n in entry.names if (each := state.ledger.find(stream, n))]
     if not consumers:
         return pen.group(f"{name}: deleted.")
     counts = count_progress(state, consumers)
@@ -112,7 +112,11 @@ def _draw_message(state: State, options: Options, row: Row, consumer: Consumer, 
     if not status.words:
         return draw_absence(key, at, state, consumer, seq, message)
     cell, colour, title = consumer.cells.get(seq), status.colour, status.describe(message, consumer)
-    ack = f"ack/{consumer.key}/{seq}/{cell._acked}" if cell and cell._acked and not status.span else ""
+    ack = (
+        f"ack/{consumer.key}/{seq}/{cell.acked_attempt}"
+        if cell and cell.acked_attempt and not status.span
+        else ""
+    )
     if ack in state.trips and state.mode == "live" and state.now - state.trips[ack].t < STREAM_LEG_TIME:
         colour, ack = "flight", ""  # its ack is still seen travelling
     arrival = row.channel.arrivals.get(seq, "")

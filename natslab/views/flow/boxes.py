@@ -88,7 +88,7 @@ def _find_outline(plan: Plan, part: Part) -> tuple[tuple[str, str] | None, list[
     """Return the queue group whose outline includes a part, if any, and the part's lanes."""
     queue = find_queue(client := part.clients[0])
     if plan.options.is_live_system:  # a member that is away keeps its place in the group
-        queue = next(((name, pattern) for pattern, name in reversed(client._patterns.items()) if name), None)
+        queue = next(((name, pattern) for pattern, name in reversed(client.patterns.items()) if name), None)
     return None if part.is_group or part.is_compact else queue, list(part.ports)
 
 
@@ -217,7 +217,7 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
 
 def _is_left_behind(state: State, item: Item) -> bool:
     """Return whether a crashed client's message is lost, or has not been delivered again yet."""
-    consumer = state._ledger.find(item.stream, item.consumer)
+    consumer = state.ledger.find(item.stream, item.consumer)
     cell = consumer.cells.get(item.seq) if consumer else None
     is_due = cell is not None and cell.waits and cell.attempt == item.attempt
     return is_due or (item.state == "abandoned" and not item.is_kept)
@@ -274,7 +274,7 @@ def _draw_item(
     state: State, options: Options, key: str, item: Item, x: float, is_queued: bool = False
 ) -> Mark:
     """Return the dot of a message at its receiver."""
-    consumer = state._ledger.find(item.stream, item.consumer)
+    consumer = state.ledger.find(item.stream, item.consumer)
     cell = consumer.cells.get(item.seq) if consumer else None
     if item.state == "started":
         colour, words = "retry" if item.attempt > 1 else "flight", "is being worked on"

@@ -74,7 +74,7 @@ def find_stream(state: State, client: str, subject: str) -> str:
 def ensure_stream(state: State, name: str) -> Channel:
     """Return a stream's channel, which is added if it is new or has been created again."""
     key, earlier = f"stream/{name}", 0
-    if key in state.channels and state.channels[key].is_deleted and name in state._ledger.streams:
+    if key in state.channels and state.channels[key].is_deleted and name in state.ledger.streams:
         deleted = state.channels.pop(key)
         earlier = deleted.earlier + deleted.sent
     if key not in state.channels:

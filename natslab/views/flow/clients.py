@@ -69,7 +69,7 @@ def _leave(state: State, client: Client, status: str, t: float) -> None:
     if not client.reports_work:
         held = [
             Item(stream=consumer.stream, consumer=consumer.name, seq=seq, attempt=attempt.n)
-            for consumer in state._ledger.consumers.values()
+            for consumer in state.ledger.consumers.values()
             for seq, attempt in consumer.find_held().items()
             if attempt.client == client.name and not attempt.end
         ]
@@ -80,19 +80,19 @@ def _leave(state: State, client: Client, status: str, t: float) -> None:
 
 def _is_kept(state: State, item: Item) -> bool:
     """Return whether an item's consumer awaits its ack, or has delivered it again."""
-    consumer = state._ledger.find(item.stream, item.consumer)
+    consumer = state.ledger.find(item.stream, item.consumer)
     cell = consumer.cells.get(item.seq) if consumer else None
     return cell is not None and (cell.waits or cell.attempt > 1)
 
 
 def _find_fate(state: State, item: Item) -> str:
     """Return what decides the fate of an abandoned message: "core", "acked", "unacked", or "" if unknown."""
-    consumer = state._ledger.find(item.stream, item.consumer)
+    consumer = state.ledger.find(item.stream, item.consumer)
     cell = consumer.cells.get(item.seq) if consumer else None
     if consumer is None or cell is None:
         return "" if item.seq else "core"
     if cell.waits:
-        is_due = consumer._outlasts_wait(cell) and not consumer.last_chance(cell)
+        is_due = consumer.outlasts_wait(cell) and not consumer.last_chance(cell)
         return "unacked" if is_due and cell.attempt <= item.attempt else ""
     return "acked" if cell.state == "acked" and consumer.ack != "none" else ""
 

@@ -163,7 +163,7 @@ def _draw_replica(state: State, plan: Plan, group: raft.Group, name: str) -> Ite
     uncommitted = count_uncommitted(group, name) if is_late else 0
     stored = find_stored(replace(state.raft, now=state.now), group, name)
     sequences: list[int] = []
-    if stored and (stream := state._ledger.streams.get(group.stream)):
+    if stored and (stream := state.ledger.streams.get(group.stream)):
         newest = range(stored.last, max(stored.first - 1, stored.last - 100), -1)
         is_complete = stored.last < stream.last and stored.messages == stored.last - stored.first + 1
         sequences = [seq for seq in newest if is_complete or stream.holds(seq)]

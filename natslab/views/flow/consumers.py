@@ -27,7 +27,7 @@ _MIN_SHARED_LINE = 220  # width in which a consumer's name and its ack wait fit 
 def find_consumers(state: State, channel: Channel) -> dict[str, Consumer | None]:
     """Return a stream's consumers by name, followed by None for each deleted one that has delivered."""
     live = {each.name: each for each in list_consumers(state, channel.name)}
-    used = (name for edge in channel.receivers.values() for name, count in edge._consumers.items() if count)
+    used = (name for edge in channel.receivers.values() for name, count in edge.consumers.items() if count)
     return {**live, **{name: None for name in used if name not in live}}
 
 
@@ -49,7 +49,7 @@ def add_consumers(state: State, row: Row, limit: int, options: Options, spare_li
     The legend below a consumer's dots has room for `spare_lines` further lines, so that its height is steady.
     """
     name = row.channel.name
-    if (stream := state._ledger.streams.get(name)) is None:
+    if (stream := state.ledger.streams.get(name)) is None:
         return
     by_name = find_consumers(state, row.channel)
     shown = _choose_names(state, by_name, limit if len(by_name) <= limit else limit - 1)

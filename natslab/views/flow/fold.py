@@ -24,7 +24,7 @@ def fold(state: State, event: events.Event) -> None:
         fold_raft(state.raft, event)
         state.raft.now = 0.0  # or else every event would change the state, and cause a frame
     state.unobserved.fold(event)
-    for entry in state._ledger.entries:
+    for entry in state.ledger.entries:
         if entry.kind in ("created", "recreated"):
             traffic.retire_consumer(state, entry.stream, entry.consumer)
     if handler := _HANDLERS.get(event.what if type(event) is events.Snap else type(event)):

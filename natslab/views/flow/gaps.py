@@ -13,7 +13,7 @@ def has_unknown_sender(state: State, channel: Channel) -> bool:
     """Return whether a channel has had messages that none of its senders accounts for."""
     if channel.kind == "subject":
         return not channel.senders
-    stream = state._ledger.streams.get(channel.name)
+    stream = state.ledger.streams.get(channel.name)
     return bool(stream and stream.messages > channel.sent and not (channel.origin or state.since))
 
 
@@ -32,7 +32,7 @@ def list_gaps(state: State, channel: Channel, has_belt: bool) -> list[str]:
         lines = ["sender unknown"] * (not channel.senders)
         lines += ["no receiver seen"] * (is_settled and not _has_end(state, channel))
         return lines + [f"{format_int(count)} unaccounted for"] * (count > 0)
-    stream, lines = state._ledger.streams.get(channel.name), []
+    stream, lines = state.ledger.streams.get(channel.name), []
     if channel.earlier:
         lines.append(f"predecessor got {format_int(channel.earlier)}")
     if is_settled and has_unknown_sender(state, channel):

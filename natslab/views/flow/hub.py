@@ -83,11 +83,11 @@ def _draw_card(pen: Pen, name: str, status: str, box: Box) -> None:
 def _draw_copies(plan: Plan) -> Iterator[Mark]:
     """Yield an arrow from each drawn stream to those that mirror it, or have it as a source."""
     rows = {row.channel.name: row for row in plan.rows if row.channel.kind == "stream"}
-    copies = [row for row in rows.values() if rows.keys() & row.channel._origins]
+    copies = [row for row in rows.values() if rows.keys() & row.channel.origins]
     for i, copy in enumerate(copies[:MAX_TRUNKS]):  # each has its own trunk, or their origins would mix
         x, y1 = copy.box.x + copy.indent, copy.box.y + 14
         trunk = px(x - 12 - TRUNK_PITCH * i)
-        for origin in (rows[name] for name in dict.fromkeys(copy.channel._origins) if name in rows):
+        for origin in (rows[name] for name in dict.fromkeys(copy.channel.origins) if name in rows):
             pen, y0 = Pen(f"copy/{origin.key}/{copy.key}"), origin.box.y + 32 - 4 * i
             pen.path("way", f"M{px(x)} {px(y0)}H{trunk}V{px(y1)}H{px(x - 7)}", "edge ink2 round", 1.5)
             pen.path("head", f"M{px(x)} {px(y1)}L{px(x - 7)} {px(y1 - 4)}V{px(y1 + 4)}Z", "fill ink2")
@@ -132,7 +132,7 @@ def _draw_subject(options: Options, row: Row) -> Mark:
 def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
     """Yield the row of a stream or bucket, and a stream's messages and consumers."""
     pen, box, channel = Pen(row.key), row.box, row.channel
-    stream = state._ledger.streams.get(channel.name)
+    stream = state.ledger.streams.get(channel.name)
     view = "stream" if not channel.is_bucket else "kv" if channel.name.startswith("KV_") else "objects"
     kind = "bucket" if channel.is_bucket else "stream"
     count = f"{format_int(stream.messages)} stored" if stream else "deleted"

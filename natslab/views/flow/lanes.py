@@ -332,7 +332,7 @@ class _Side:
             part.inset, box.h = width + BUTTON_MARGIN, max(HEAD, height + 2 * BUTTON_MARGIN)
         if not part.inset:
             part.add_footer(options)
-        part.shows_buffer = bool(client._patterns) and has_buffer(client, box.w - part.inset)
+        part.shows_buffer = bool(client.patterns) and has_buffer(client, box.w - part.inset)
         part.ports = dict.fromkeys(self.ends[client.name], box.port)
         return part
 
@@ -400,7 +400,7 @@ class _Side:
         channel = row.channel
         if has_several:  # the subjects are known only for all of its consumers together
             names = next((each.names for each in row.consumers if each.key == key), [])
-            return {f"via {name}": n for name, n in edge._consumers.items() if name in names}, False
+            return {f"via {name}": n for name, n in edge.consumers.items() if name in names}, False
         if channel.kind == "subject":
             is_only_responder = bool(edge.reply) and len(channel.receivers) == 1 and not edge.account
             if is_only_responder or shared & edge.labels.keys():

@@ -140,11 +140,11 @@ class Row(msgspec.Struct):
             return {}
         counts: dict[str, int] = {}
         for each in self.consumers:
-            if shares := [edge._consumers[name] for name in edge._consumers if name in each.names]:
+            if shares := [edge.consumers[name] for name in edge.consumers if name in each.names]:
                 counts[each.key] = sum(shares)
         rest = edge.count - sum(counts.values())
         # A worker that has only waited for a consumer which is now gone needs no line.
-        is_worker = bool(self.consumers and edge._consumers)
+        is_worker = bool(self.consumers and edge.consumers)
         return {self.key: rest} | counts if rest or not is_worker else counts
 
     def list_boxes(self) -> dict[str, Box]:

@@ -181,7 +181,7 @@ def draw_flights(state: State, plan: Plan) -> Iterator[Flight]:
         if (is_sender, trip.client, trip.channel) not in ends:
             continue
         part, row = ends[is_sender, trip.client, trip.channel]
-        end, box = row.find_end(trip._consumer_name)
+        end, box = row.find_end(trip.consumer_name)
         target = plan.replicas.get(state.clients[trip.client].server) if plan.replicas else box
         if target is not None and (end in part.ports or not plan.has_lanes):
             line = _route(plan, part, end, target, is_sender)

@@ -79,7 +79,7 @@ def shows_replicas(state: State, options: Options, channels: dict[str, Channel])
     names = find_consumers(state, channel).keys()
     receivers = (channel.receivers.get(c.name) for c in state.clients.values() if c.receiver_rank)
     return not names or (
-        len(names) == 1 and all(edge and names <= edge._consumers.keys() for edge in receivers)
+        len(names) == 1 and all(edge and names <= edge.consumers.keys() for edge in receivers)
     )
 
 

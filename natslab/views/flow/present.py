@@ -33,7 +33,7 @@ def _is_used(state: State, channel: Channel) -> bool:
 
 def _reads_subject(state: State, client: Client, channel: Channel) -> bool:
     """Return whether a subject is among what a client reads, or read last."""
-    return any(has_interest(state, client.name, p, channel.account, channel.name) for p in client._patterns)
+    return any(has_interest(state, client.name, p, channel.account, channel.name) for p in client.patterns)
 
 
 def _select_edge(state: State, channel: Channel, name: str) -> Edge | None:
@@ -45,7 +45,7 @@ def _select_edge(state: State, channel: Channel, name: str) -> Edge | None:
         return edge if _reads_subject(state, client, channel) else None
     counts = {
         consumer: count
-        for consumer, count in edge._consumers.items()
-        if f"{channel.name}/{consumer}" in client._consumers and state._ledger.find(channel.name, consumer)
+        for consumer, count in edge.consumers.items()
+        if f"{channel.name}/{consumer}" in client.consumers and state.ledger.find(channel.name, consumer)
     }
-    return replace(edge, count=sum(counts.values()), _consumers=counts) if counts else None
+    return replace(edge, count=sum(counts.values()), consumers=counts) if counts else None

@@ -24,7 +24,7 @@ def select_channels(state: State) -> dict[str, Channel]:
     def is_named(channel: Channel, name: str) -> bool:
         subjects = state.consumers.subjects.get(channel.name, []) if channel.kind == "stream" else []
         names = (channel.name, channel.label, *channel.senders, *channel.receivers)
-        is_consumer = channel.kind == "stream" and state._ledger.find(channel.name, name) is not None
+        is_consumer = channel.kind == "stream" and state.ledger.find(channel.name, name) is not None
         has_match = channel.has_match or any(overlaps(name, subject) for subject in subjects)
         return name in names or is_consumer or has_match
 
@@ -36,7 +36,7 @@ def select_channels(state: State) -> dict[str, Channel]:
 
 def build_rows(state: State, plan: Plan, channels: dict[str, Channel]) -> None:
     """Give the most recently active channels a row each, without its y."""
-    live, is_live = state._ledger.streams, plan.options.is_live_system
+    live, is_live = state.ledger.streams, plan.options.is_live_system
     ranked = sorted(channels, key=lambda key: channels[key].era)[::-1]
     del ranked[MAX_ROWS if state.detail else MAX_SIMPLE_ROWS :]
     streams = {key: c for key in ranked if (c := channels[key]).kind == "stream" and not c.is_bucket}
@@ -44,7 +44,7 @@ def build_rows(state: State, plan: Plan, channels: dict[str, Channel]) -> None:
     belts.sort(key=lambda key: (not streams[key].receivers, not streams[key].senders))
     del belts[MAX_BELTS if state.detail or len(ranked) <= MAX_BELTS else 1 :]
     plan.omitted = len(channels) - len(ranked)
-    copies = sum(any(f"stream/{name}" in ranked for name in channels[key]._origins) for key in ranked)
+    copies = sum(any(f"stream/{name}" in ranked for name in channels[key].origins) for key in ranked)
     indent = 14 + TRUNK_PITCH * min(copies, MAX_TRUNKS) if copies else 6
     limit = MAX_CONSUMERS if state.detail else MAX_SIMPLE_CONSUMERS
     for key, channel in channels.items():
@@ -75,7 +75,7 @@ def _join_subjects(state: State, channel: Channel) -> str:
 
 def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) -> list[str]:
     """Return the lines below a channel's name."""
-    stream, is_live = state._ledger.streams.get(channel.name), plan.options.is_live_system
+    stream, is_live = state.ledger.streams.get(channel.name), plan.options.is_live_system
     if channel.kind == "subject":
         replies = sum(edge.replies for edge in channel.senders.values())
         lines = [
@@ -121,7 +121,7 @@ def _list_keys(channel: Channel, stream: Stream) -> list[str]:
         if stream.within(seq + 1, above - 1):
             break  # these revisions were only counted, and may be of any key
         above, key = seq, stream.subjects[seq].split(".", 2)[-1]
-        value = channel._values.get(seq)
+        value = channel.values.get(seq)
         text = f"{key} (deleted)" if seq in channel.markers else key if value is None else f"{key} = {value}"
         lines.setdefault(key, text)
     shown = list(lines.values())[:MAX_KEYS]

@@ -104,7 +104,7 @@ class Edge(msgspec.Struct, omit_defaults=True):
     shared: int = 0  # of a sender's core messages, those that a stream's lane counts too
     subscriptions: int = 0  # the most that a receiver had to one pattern at once, outside queue groups
     is_partial: bool = False  # its counts are lower bounds
-    _consumers: dict[str, int] = {}  # a receiver's messages by consumer; 0 while it waits for the first
+    consumers: dict[str, int] = {}  # a receiver's messages by consumer; 0 while it waits for the first
 
     def add(self, t: float, count: int = 1, label: str = "") -> None:
         """Count messages at tape time `t`, also under `label`."""
@@ -172,8 +172,8 @@ class Channel(msgspec.Struct, omit_defaults=True):
     originals: dict[str, int] = {}  # first attempt -> the sequence of its first copy
     copies: dict[int, bool] = {}  # the sequences whose number was stored before
     arrivals: dict[int, str] = {}  # stream sequence -> the trip that brought it
-    _origins: list[str] = []  # the lab's streams from which it copies
-    _values: dict[int, str] = {}  # a bucket's latest revisions -> the beginning of each value
+    origins: list[str] = []  # the lab's streams from which it copies
+    values: dict[int, str] = {}  # a bucket's latest revisions -> the beginning of each value
 
     @property
     def is_bucket(self) -> bool:
@@ -274,17 +274,17 @@ class Client(Worker[Item]):
     receiver_rank: int = 0
     era: int = 0  # of its latest activity
     arrival: str = ""  # the latest trip to it
-    _patterns: dict[str, str] = {}  # to which it subscribes, or did last -> the queue group
-    _consumers: dict[str, float] = {}  # "STREAM/CONSUMER" that it reads, or did last -> when, in tape seconds
+    patterns: dict[str, str] = {}  # to which it subscribes, or did last -> the queue group
+    consumers: dict[str, float] = {}  # "STREAM/CONSUMER" that it reads, or did last -> when, in tape seconds
 
     def record_reading(self, t: float, consumer: str = "") -> None:
         """Record that it reads its open subscriptions and "STREAM/CONSUMER", and forget earlier sources."""
         if self.status:
             return  # a late report from a connection that has ended
-        self._patterns = {each.text: each.queue for each in self.interests.values() if each.is_open}
-        self._consumers = {name: used for name, used in self._consumers.items() if used > self.left}
+        self.patterns = {each.text: each.queue for each in self.interests.values() if each.is_open}
+        self.consumers = {name: used for name, used in self.consumers.items() if used > self.left}
         if consumer:
-            remember(self._consumers, consumer, t, MAX_INTERESTS)
+            remember(self.consumers, consumer, t, MAX_INTERESTS)
 
     def list_unused(self) -> list[Interest]:
         """Return its subscriptions that have received nothing: the open ones, or all of an ended program."""
@@ -305,7 +305,7 @@ class Trip(msgspec.Struct, omit_defaults=True):
     after: str = ""  # the previous leg
     is_retry: bool = False
     is_queued: bool = False  # it joins a queue, whose end it must not cover
-    _consumer_name: str = ""  # from which it comes, or to which it returns
+    consumer_name: str = ""  # from which it comes, or to which it returns
 
 
 class News(msgspec.Struct, omit_defaults=True):
@@ -461,4 +461,4 @@ def start(of: tuple[str, ...] = ()) -> State:
     found = filter(None, (re.fullmatch(r"since=(\d+\.?\d*)([smh]?)", each) for each in of))
     times = {match[0]: float(match[1]) * {"m": 60, "h": 3600}.get(match[2], 1) for match in found}
     names = tuple(each for each in of if each not in times)
-    return State(of=names, since=max(times.values(), default=0.0), _ledger=Ledger(history=100))
+    return State(of=names, since=max(times.values(), default=0.0), ledger=Ledger(history=100))

@@ -253,7 +253,7 @@ def _is_current(state: State, notice: News) -> bool:
     """Return whether a notice is recent and, if it is about a backlog, still true."""
     if notice.kind == "backlog":
         consumer = choose_consumer(state, notice.subject)
-        if consumer is None or consumer.name != notice.other or not state._ledger.count_undelivered(consumer):
+        if consumer is None or consumer.name != notice.other or not state.ledger.count_undelivered(consumer):
             return False
     if any(c.kind == "stream" and c.first_era > notice.era and c.senders for c in state.channels.values()):
         return False  # another experiment has begun
@@ -288,7 +288,7 @@ def _has_detour(state: State, server: str, group: raft.Group) -> bool:
 
 def _describe_stalled(state: State) -> str:
     """Return a sentence about a replicated consumer that has lost its leader, or ""."""
-    for consumer in state._ledger.consumers.values():
+    for consumer in state.ledger.consumers.values():
         group = find_group(state, consumer.key)
         if group and group.term and commit_blocker(state.raft, group):
             return f"Deliveries wait: the consumer “{short_name(consumer.name)}” needs a new leader."
@@ -348,13 +348,13 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
         note = note if state.unobserved.clients.keys() & state.of else ""
     headline, details = describe_exchange(options, exchange)
     if options.has_steady_traffic:
-        if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c._patterns]):
+        if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c.patterns]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
         return _describe_wiring(state, options, channels) or headline, note
     details = details or _describe_rest(options, channels, exchange)
     consumers = (each for c in exchange if c.kind == "stream" for each in list_consumers(state, c.name))
     is_over = all(state.clients[name].status for name in exchange[0].receivers if name in state.clients)
-    if is_over and (unacked := sum(map(state._ledger.count_unacked, consumers))):
+    if is_over and (unacked := sum(map(state.ledger.count_unacked, consumers))):
         details = f"{pluralize(unacked, 'delivery has', 'deliveries have')} not been acked."
     return headline, note or (_PARTIAL if state.is_partial else details)
 
@@ -449,7 +449,7 @@ def table(state: State) -> Table:
             is_partial=channel.is_partial or any(edge.is_partial for edge in channel.receivers.values()),
         )
         for entry in (plan.card.consumers if plan.card else []) if plan.replicas else row.consumers:
-            live = [each for name in entry.names if (each := state._ledger.find(channel.name, name))]
+            live = [each for name in entry.names if (each := state.ledger.find(channel.name, name))]
             progress = ", ".join(f"{n} {words}" for words, n in count_progress(state, live).items())
             name = f"{len(entry.names)} more" if entry.names[1:] else entry.names[0]
             add(entry.key, name, "consumer", (0, 0, 0), progress if live else "deleted")

@@ -385,7 +385,7 @@ def on_stream_report(state: State, event: Snap) -> None:
     if not isinstance(report, StreamReport) or report.name.startswith("$"):
         return
     channel = ensure_stream(state, report.name)
-    channel._origins = [origin.name for origin in report.config.select()]
+    channel.origins = [origin.name for origin in report.config.select()]
     if report.gone:
         channel.is_deleted, channel.originals = True, {}
         for client in state.clients.values():  # a new stream of this name reuses the sequences
@@ -393,7 +393,7 @@ def on_stream_report(state: State, event: Snap) -> None:
                 if item.stream == report.name:
                     item.number, item.stream = state.find_number(item), ""
         channel.numbers, channel.copies, channel.markers, channel.arrivals = {}, {}, {}, {}
-        channel._values = {}
+        channel.values = {}
         if not (channel.senders or channel.receivers or channel.earlier):
             del state.channels[f"stream/{report.name}"]
     elif report.config.mirror:
@@ -410,7 +410,7 @@ def on_store(state: State, event: Store) -> None:
     elif event.stream.startswith("KV_") and event.count == 1 and event.payload and not event.duplicate:
         value = preview_payload(event.payload, event.size)
         value = MASK if value and find_in_variable(event.subject.split(".", 2)[-1], value) else value
-        remember(ensure_stream(state, event.stream)._values, event.seq, value, MAX_INTERESTS)
+        remember(ensure_stream(state, event.stream).values, event.seq, value, MAX_INTERESTS)
     message = state.messages.get(event.id) if event.id else _match_stored(state, event)
     if message is None or message.answers:
         return
@@ -462,11 +462,11 @@ def _report_backlog(state: State, event: Store) -> bool:
     if (
         consumer is None
         or not consumer.dseq
-        or (waiting := state._ledger.count_undelivered(consumer)) < BACKLOG
+        or (waiting := state.ledger.count_undelivered(consumer)) < BACKLOG
     ):
         return False
     has_hit_limit = ensure_stream(state, event.stream).removals.keys() & {"max_msgs", "max_bytes"}
-    is_full = has_hit_limit and state._ledger.ensure_stream(event.stream).messages - waiting < BACKLOG
+    is_full = has_hit_limit and state.ledger.ensure_stream(event.stream).messages - waiting < BACKLOG
     state.report(News("full" if is_full else "backlog", event.t, subject=event.stream, other=consumer.name))
     return True
 
@@ -488,7 +488,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
     deliver_subject = client.interests.get(str(receipt.inbox.sid))
     if deliver_subject and not deliver_subject.count:
         del client.interests[str(receipt.inbox.sid)]
-    known = state._ledger.find(consumer.stream, consumer.name)
+    known = state.ledger.find(consumer.stream, consumer.name)
     is_acking = known is not None and known.reported_at >= 0 and known.ack != "none"  # no watcher does that
     text = "watch" if channel.is_bucket and not is_acking else f"via {consumer.name}"
     if isinstance(event, Deliver) and event.subject.startswith("$O."):
@@ -505,7 +505,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
             _count_subject(edge.subjects, quote_wildcards(event.subject), receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
-        trip._consumer_name = event.consumer
+        trip.consumer_name = event.consumer
         if event.attempt > 1:
             trip.is_retry = True
             edge.add_problem("redelivered")
@@ -527,14 +527,14 @@ def retire_consumer(state: State, stream: str, name: str) -> None:
     """Keep what a consumer has delivered apart from a new one that has taken its name."""
     channel = state.channels.get(f"stream/{stream}")
     for edge in channel.receivers.values() if channel else ():
-        if channel and edge._consumers.get(name):
-            _count_consumer(channel, edge, f"{name} (earlier)", edge._consumers.pop(name))
+        if channel and edge.consumers.get(name):
+            _count_consumer(channel, edge, f"{name} (earlier)", edge.consumers.pop(name))
 
 
 def _count_consumer(channel: Channel, edge: Edge, consumer: str, count: int) -> None:
     """Add to the messages that a stream's receiver got from a consumer. A bucket's are not drawn."""
     if not channel.is_bucket:
-        remember(edge._consumers, consumer, edge._consumers.get(consumer, 0) + count, MAX_INTERESTS)
+        remember(edge.consumers, consumer, edge.consumers.get(consumer, 0) + count, MAX_INTERESTS)
 
 
 def _name_delivery(event: Deliver | Ack) -> str:
@@ -547,11 +547,11 @@ def _report_delivery(state: State, channel: Channel, event: Deliver) -> None:
     kind = "redelivered" if event.attempt > 1 else "delivered"
     news = News(kind, event.t, event.client, channel.find_number(event.seq), event.stream)
     news.topic = _strip_bucket(event.subject)
-    consumer = state._ledger.find(event.stream, event.consumer)
+    consumer = state.ledger.find(event.stream, event.consumer)
     cell = consumer.cells.get(event.seq) if consumer else None
     if cell and (previous := cell.find(event.attempt - 1)):
         news.other = previous.client
-        news.detail = "nak" if previous.end == "nak" else "overdue" if previous._is_overdue else ""
+        news.detail = "nak" if previous.end == "nak" else "overdue" if previous.is_overdue else ""
     state.report(news)
 
 
@@ -568,11 +568,11 @@ def on_ack(state: State, event: Ack) -> None:
         state.report(news)
     elif event.client in channel.receivers and event.verb != "expired":
         trip = Trip(event.verb, event.client, key, event.t, f"{event.stream} {event.seq}")
-        trip.after, trip._consumer_name = _name_delivery(event), event.consumer
+        trip.after, trip.consumer_name = _name_delivery(event), event.consumer
         name = f"{event.verb}/{event.stream}/{event.consumer}/{event.seq}/{event.attempt}"
         state.add_trip(name, trip, channel.receivers[event.client])
         last = state.clients[event.client].last
-        consumer = state._ledger.find(event.stream, event.consumer)
+        consumer = state.ledger.find(event.stream, event.consumer)
         is_settled = event.verb == "ack" and not (consumer and consumer.awaits_ack(event.seq))
         if last and last.trip == trip.after and last.state == "received" and is_settled:
             last.state = "finished"  # the ledger forgets it with its consumer

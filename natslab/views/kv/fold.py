@@ -73,7 +73,7 @@ def fold(state: State, event: Event) -> None:
             _close_inbox(state, inbox, event.t)
         for watcher in (w for bucket in state.buckets.values() for w in bucket.watchers.values()):
             if watcher.client == event.client and not watcher.inbox:
-                watcher._is_connected, watcher.gone = False, min(watcher.gone, event.t)
+                watcher.is_connected, watcher.gone = False, min(watcher.gone, event.t)
 
 
 def _get_bucket(state: State, stream: str, *, existing: bool = False) -> Bucket | None:
@@ -375,7 +375,7 @@ def _apply_consumer_report(state: State, report: ConsumerReport, t: float) -> No
     watcher = _ensure_watcher(state, bucket, name, t)
     watcher.inbox = inbox or watcher.inbox
     # nats-py leaves the consumer of a stopped watcher to the server, which removes it minutes later.
-    is_active = report.push_bound is not False if inbox else report.num_waiting or watcher._is_connected
+    is_active = report.push_bound is not False if inbox else report.num_waiting or watcher.is_connected
     watcher.gone = math.inf if is_active else min(watcher.gone, t)
     names = [key_of(each) for each in config.filters]
     watcher.pattern = "" if ">" in names else ", ".join(names)
@@ -393,7 +393,7 @@ def _ensure_watcher(state: State, bucket: Bucket, name: str, t: float) -> Watche
         if len(bucket.watchers) > MAX_WATCHERS:
             oldest = min(bucket.watchers.values(), key=lambda w: (w.gone, w.no))
             del bucket.watchers[oldest.consumer]
-    if record := state._ledger.find(STREAM_PREFIX + bucket.name, name):
+    if record := state.ledger.find(STREAM_PREFIX + bucket.name, name):
         # Before a delivery, the sequence is only where it starts.
         watcher.rev, watcher.told = record.delivered if record.dseq else 0, record.dseq
     return watcher
@@ -404,7 +404,7 @@ def _handle_delivery(state: State, bucket: Bucket, event: Deliver) -> None:
     watcher = _ensure_watcher(state, bucket, event.consumer, event.t)
     watcher.client = event.client or watcher.client
     is_pulled = not watcher.inbox and bool(event.client) and event.how == "observed"
-    watcher._is_connected |= is_pulled
+    watcher.is_connected |= is_pulled
     if is_pulled or watcher.inbox in state.inboxes:  # an earlier report made it look stopped
         watcher.gone = bucket.gone
     if watcher.done < 0 and not event.pending and event.how == "observed":

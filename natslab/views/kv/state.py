@@ -91,7 +91,7 @@ class Watcher(msgspec.Struct, omit_defaults=True):
     done: int = -1  # the revision at which it had all initial values; -1 = not yet
     came: float = 0.0
     gone: float = math.inf
-    _is_connected: bool = False  # whether `client` has received a revision and is still connected
+    is_connected: bool = False  # whether `client` has received a revision and is still connected
 
 
 class Bucket(msgspec.Struct, omit_defaults=True):

@@ -327,7 +327,7 @@ class Ask(msgspec.Struct, omit_defaults=True):
 class State(ViewState, kw_only=True):
     """The RAFT groups of a lab; `of` selects one: (stream,), (stream, consumer) or ("meta",)."""
 
-    _HAS_LEDGER = False
+    HAS_LEDGER = False
 
     groups: dict[str, Group] = {}
     wires: dict[str, Wire] = {}  # by link_key()

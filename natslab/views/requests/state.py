@@ -40,7 +40,7 @@ class Reply(msgspec.Struct, omit_defaults=True):
     sent: float = 0.0
     server: float = 0.0  # when it reached the server
     came: float = 0.0  # when the requester received it
-    _is_from_server: bool = False  # no client can have sent it
+    is_from_server: bool = False  # no client can have sent it
 
 
 class Request(msgspec.Struct, omit_defaults=True):
@@ -66,8 +66,8 @@ class Request(msgspec.Struct, omit_defaults=True):
     took: float = 0.0
     count: int = 0  # replies that the requester reported as accepted
     others: list[str] = []  # subjects of other messages that its receivers sent with its trace header
-    _captured_by: str = ""  # the stream that listens on its subject and sends PubAcks
-    _has_untraced_reply: bool = False  # a client has sent a reply that its receipt cannot identify
+    captured_by: str = ""  # the stream that listens on its subject and sends PubAcks
+    has_untraced_reply: bool = False  # a client has sent a reply that its receipt cannot identify
 
     @property
     def responders(self) -> list[str]:
@@ -104,10 +104,10 @@ class Request(msgspec.Struct, omit_defaults=True):
         return min(taken)[1] if taken else ""
 
     @property
-    def _is_answered_by_server(self) -> bool:
+    def is_answered_by_server(self) -> bool:
         """Whether the first reply that the requester accepted came from the server or a stream."""
         first = min((r for r in self.replies if r.came), key=lambda r: r.came, default=None)
-        return bool(self.answers and first and first._is_from_server)
+        return bool(self.answers and first and first.is_from_server)
 
 
 class State(ViewState, kw_only=True):
@@ -117,7 +117,7 @@ class State(ViewState, kw_only=True):
     asked: dict[str, Request] = {}  # the newest, by id
     of_inbox: dict[str, str] = {}  # inbox, or id of a reply -> id of the request
     subs: dict[str, tuple[str, str, str]] = {}  # "client/sid" -> client, pattern, queue
-    _streams: dict[str, list[str]] = {}  # the subjects of those that send PubAcks
+    streams: dict[str, list[str]] = {}  # the subjects of those that send PubAcks
     total: int = 0
     past: dict[str, int] = {}  # outcome and subject, joined by a newline -> number of evicted requests
     strangers: bool = False  # external clients have connected; their requests are not seen
@@ -183,9 +183,9 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Sub):
         _on_sub(state, event)
     elif isinstance(event, Snap) and isinstance(report := decode_report(event), StreamReport):
-        state._streams.pop(report.name, None)
+        state.streams.pop(report.name, None)
         if report.config.subjects and not report.config.no_ack:
-            state._streams[report.name] = report.config.subjects
+            state.streams[report.name] = report.config.subjects
     elif isinstance(event, Conn) and event.state == "closed":
         for key in [k for k, sub in state.subs.items() if sub[0] == event.client]:
             del state.subs[key]
@@ -221,7 +221,7 @@ def _on_pub(state: State, event: Pub) -> None:
     """
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is not None:
-        request._has_untraced_reply |= not event.traced
+        request.has_untraced_reply |= not event.traced
         if len(request.replies) < MAX_REPLIES:
             request.replies.append(Reply(id=event.id, by=event.client, sent=event.t))
             state.of_inbox[event.id] = request.id
@@ -238,7 +238,7 @@ def _on_pub(state: State, event: Pub) -> None:
     streams = (
         name
         for account, subject in find_arrivals(state, event.client, event.subject)
-        for name, patterns in state._streams.items()
+        for name, patterns in state.streams.items()
         if stream_account(state, name) == account and any(matches(p, subject) for p in patterns)
     )
     state.total += 1
@@ -252,7 +252,7 @@ def _on_pub(state: State, event: Pub) -> None:
         t=event.t,
         deadline=max(0.0, event.timeout),
         among=among,
-        _captured_by=next(streams, ""),
+        captured_by=next(streams, ""),
     )
     state.of_inbox[event.reply] = event.id
     if len(state.asked) > MAX_REQUESTS:
@@ -280,7 +280,7 @@ def _on_recv(state: State, event: Recv) -> None:
     """
     # A request that a stream stores is not traced, so only its inbox identifies it.
     asked = state.asked.get(event.id or state.of_inbox.get(event.reply, ""))
-    if asked and (event.id or asked._captured_by) and event.subject not in (asked.inbox, *asked.others):
+    if asked and (event.id or asked.captured_by) and event.subject not in (asked.inbox, *asked.others):
         leg = asked.legs.setdefault(event.client, Leg(who=event.client, queue=event.queue))
         leg.got = leg.got or event.t
         leg.queue = leg.queue or event.queue
@@ -296,8 +296,8 @@ def _on_recv(state: State, event: Recv) -> None:
     if reply is None and len(request.replies) < MAX_REPLIES:
         # An external reply: if exactly one receiver has not replied yet, attribute it to that one.
         silent = [leg.who for leg in request.legs.values() if leg.who not in {r.by for r in request.replies}]
-        reply = Reply(id=id, by=silent[0] if len(silent) == 1 and not request._captured_by else "")
-        reply._is_from_server = not (event.id or state.strangers or request._has_untraced_reply)
+        reply = Reply(id=id, by=silent[0] if len(silent) == 1 and not request.captured_by else "")
+        reply.is_from_server = not (event.id or state.strangers or request.has_untraced_reply)
         request.replies.append(reply)
     if reply is not None:
         reply.came = reply.came or event.t

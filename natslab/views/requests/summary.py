@@ -150,10 +150,10 @@ def _note(state: State) -> str:
         return "A late reply is ignored. A timeout does not mean that the request was not processed."
     if timed_out:
         return "A request that timed out may still be processed."
-    if captured := [r for r in requests if r._captured_by and r.outcome == "answered"]:
+    if captured := [r for r in requests if r.captured_by and r.outcome == "answered"]:
         last = captured[-1]
-        start = f"Stream {short_name(last._captured_by, 20)} listens on {short_name(last.subject, 24)}"
-        if last._is_answered_by_server:
+        start = f"Stream {short_name(last.captured_by, 20)} listens on {short_name(last.subject, 24)}"
+        if last.is_answered_by_server:
             return f"{start}, and its PubAck was the first reply."
         return f"{start}, so its PubAck can be the first reply."
     if gathered:
@@ -230,9 +230,9 @@ def describe_outcome(r: Request) -> tuple[str, str]:
     """Return a request's outcome and its explanation, e.g. ("reply in 1.2 ms", "from w1")."""
     took = format_latency(latency_of(r))
     by = short_name(r.by, 14)
-    if r._is_answered_by_server and r._captured_by:
-        by = f"stream {short_name(r._captured_by, 14)}"
-    elif r._is_answered_by_server and not r.legs:
+    if r.is_answered_by_server and r.captured_by:
+        by = f"stream {short_name(r.captured_by, 14)}"
+    elif r.is_answered_by_server and not r.legs:
         by = "the server itself"
     if r.outcome == "answered" and r.answers > 1:
         return f"{r.answers} replies in {took}", f"the first from {by}" if by else ""

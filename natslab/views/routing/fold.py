@@ -243,7 +243,7 @@ def _on_pub(state: State, event: Pub) -> None:
         message = _add_pending(state, Message(id=event.id, n=event.n, t=event.t))
     message.publisher, message.published_as = event.client, event.subject
     message.reply, message.size, message.dry = event.reply, event.size, event.dry
-    message._is_request = bool(event.reply and event.timeout)
+    message.is_request = bool(event.reply and event.timeout)
     message.payload = event.payload if event.size <= MAX_QUOTED else b""
     if event.headers and len("".join(event.headers[0])) <= MAX_QUOTED:
         message.headers = event.headers[:1]
@@ -518,8 +518,8 @@ def _on_recv(state: State, event: Recv) -> None:
 def _note_inbox_prefix(state: State, sub: Subscription) -> None:
     """Hide the inboxes that share the prefix of one to which a consumer has sent a message or status."""
     inbox = None if state.hides(sub.subject) else GENERATED_INBOX.match(sub.subject)
-    if inbox and inbox[1] not in state._inbox_prefixes:
-        state._inbox_prefixes = [*state._inbox_prefixes[-MAX_PENDING:], inbox[1]]
+    if inbox and inbox[1] not in state.inbox_prefixes:
+        state.inbox_prefixes = [*state.inbox_prefixes[-MAX_PENDING:], inbox[1]]
         if state.changed in state.subs and state.hides(state.subs[state.changed].subject):
             state.changed = ""
 

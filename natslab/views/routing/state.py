@@ -100,7 +100,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     seqs: dict[str, int] = {}  # stream -> its sequence there
     payload: bytes = b""  # if it is short
     headers: list[tuple[str, str]] = []  # the first, if it is short
-    _is_request: bool = False  # its publisher awaits a reply
+    is_request: bool = False  # its publisher awaits a reply
 
     @property
     def subject(self) -> str:
@@ -275,7 +275,7 @@ class State(ViewState, kw_only=True):
     mqtt: list[str] = []  # external MQTT clients, which traces omit
     websockets: list[str] = []  # external WebSocket clients
     sent: dict[str, int] = {}  # external client -> messages that it sent, as counted by its server
-    _inbox_prefixes: list[str] = []  # clients' own, on which a consumer has replied
+    inbox_prefixes: list[str] = []  # clients' own, on which a consumer has replied
     changed: str = ""  # key of the shown subscription that last opened or closed
 
     @property
@@ -329,11 +329,11 @@ class State(ViewState, kw_only=True):
 
     def hides(self, subject: str) -> bool:
         """Return whether `subject` has an internal prefix (`_INBOX.`, `$JS.`) that no filter starts with."""
-        if not (self._inbox_prefixes or subject.startswith(INTERNAL_PREFIXES)):
+        if not (self.inbox_prefixes or subject.startswith(INTERNAL_PREFIXES)):
             return False
         head = next((p for p in INTERNAL_PREFIXES if subject.startswith(p)), "")
-        if not head and self._inbox_prefixes and (inbox := GENERATED_INBOX.match(subject)):
-            head = inbox[1] if inbox[1] in self._inbox_prefixes else ""
+        if not head and self.inbox_prefixes and (inbox := GENERATED_INBOX.match(subject)):
+            head = inbox[1] if inbox[1] in self.inbox_prefixes else ""
         return bool(head) and not any(o.startswith(head) for o in self.of)
 
     def concerns(self, pattern: str) -> bool:

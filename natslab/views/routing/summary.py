@@ -376,7 +376,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
             )
         elif any(h.step == "egress" and (h.error or h.via not in LINKS) for h in message.hops):
             pass  # something matched that is not shown
-        elif message._is_request:
+        elif message.is_request:
             result = "the server immediately sent the requester a no responders status."
             pieces.append([(f"No subscription matched, so {result}", "")])
         else:

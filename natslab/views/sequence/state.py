@@ -114,7 +114,7 @@ def program_name(label: str) -> str:
 
 def find_program(state: State, label: str) -> str:
     """Return the label of the program or copy that a connection belongs to."""
-    return state._ledger._names.find_program(label)
+    return state.ledger.names.find_program(label)
 
 
 def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> None:
@@ -167,7 +167,7 @@ def _forget_step(state: State) -> None:
 
 def is_wanted(state: State, step: Step) -> bool:
     """Return whether a step passes the filters. Notes on the server's lane always do."""
-    names = state._ledger._names.find(step.client)
+    names = state.ledger.names.find(step.client)
     subjects = [step.subject] if state.of and step.subject else []
     if subjects and (key := _find_key_subject(state, step.client, step.subject)):
         subjects.append(key)

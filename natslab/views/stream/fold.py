@@ -67,7 +67,7 @@ def fold(state: State, event: Event) -> None:
         for stream in state.streams.values():
             if stream.limits.replicas == 1 and stream.place in ("", event.name):
                 stream.again, stream.restarted = True, event.t
-    for entry in state._ledger.entries:
+    for entry in state.ledger.entries:
         if entry.kind in _CHANGES and entry.stream in state.streams:
             record_change(state, _CHANGES[entry.kind])
 

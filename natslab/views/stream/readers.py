@@ -36,7 +36,7 @@ class Reader(msgspec.Struct, omit_defaults=True):
     paused: bool = False
     exact: int = 0  # event number of its latest report
     hands: dict[int, Hand] = {}
-    _settled_to: int = 0
+    settled_to: int = 0
 
     def wants(self, subject: str) -> bool:
         """Return whether `subject` matches the consumer's filters; True if it has none."""
@@ -46,7 +46,7 @@ class Reader(msgspec.Struct, omit_defaults=True):
         """Return whether the consumer is known to be done with a message; False if it is exhausted."""
         if hand := self.hands.get(seq):
             return hand.state in ("acked", "term")
-        return seq <= (self.delivered if self.ack == "none" else max(self.floor, self._settled_to))
+        return seq <= (self.delivered if self.ack == "none" else max(self.floor, self.settled_to))
 
 
 def build_reader(ledger: Ledger, consumer: Consumer) -> Reader:
@@ -61,11 +61,11 @@ def build_reader(ledger: Ledger, consumer: Consumer) -> Reader:
         pulls=consumer.reported.get("waiting", 0),
         ack=consumer.ack,
         wait=consumer.ack_wait,
-        filters=consumer._filter_subjects,
+        filters=consumer.filter_subjects,
         paused=consumer.paused,
-        exact=consumer._report_n,
+        exact=consumer.report_n,
         hands={seq: _to_hand(cell) for seq, cell in consumer.cells.items()},
-        _settled_to=consumer._settled_to,
+        settled_to=consumer.settled_to,
     )
 
 

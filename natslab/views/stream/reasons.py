@@ -64,7 +64,7 @@ def guess_reason(stream: Stream, slot: Slot, now: float) -> str:
     if 0 < stream.expires(slot) <= now:
         return "ttl" if slot.ttl > 0 and (not limits.age or slot.ttl < limits.age) else "max_age"
     # An ack floor proves no ack, because a purge moves it too.
-    cells = [r.cells.get(slot.seq) for r in stream._ledger.of_stream(stream.name) if r.wants(slot.subject)]
+    cells = [r.cells.get(slot.seq) for r in stream.ledger.of_stream(stream.name) if r.wants(slot.subject)]
     if limits.retention != "limits" and cells and all(cell and cell.state == "acked" for cell in cells):
         return "acked"
     if 0 < limits.per_subject < stream.subjects.get(slot.subject, 0) and limits.per_subject <= stream.told:

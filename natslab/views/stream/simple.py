@@ -107,7 +107,7 @@ def _describe_wait(state: State, stream: Stream, slot: Slot) -> str:
     if not names:
         return "done"
     if stream.limits.retention == "workqueue":
-        consumer = state._ledger.find(stream.name, names[0])
+        consumer = state.ledger.find(stream.name, names[0])
         status = consumer and find_status(state, consumer, slot.seq, is_abandoned(state, consumer, slot.seq))
         if status and status.words == "due again":
             return "due\nagain"

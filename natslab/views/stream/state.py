@@ -141,14 +141,14 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
     restarted: float = 0.0  # tape seconds of that restart
 
     @cached_property
-    def _ledger(self) -> Ledger:
+    def ledger(self) -> Ledger:
         """The ledger of its State, which sets this. As a field, it would be encoded once more."""
         return Ledger()
 
     @property
     def readers(self) -> dict[str, Reader]:
         """Its consumers by name."""
-        ledger = self._ledger
+        ledger = self.ledger
         if self.name not in ledger.derived:
             ledger.derived[self.name] = {c.name: build_reader(ledger, c) for c in ledger.of_stream(self.name)}
         return ledger.derived[self.name] if self.exists else {}
@@ -156,7 +156,7 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
     @property
     def left(self) -> list[str]:
         """The names of its recently deleted consumers."""
-        return [key.rpartition("/")[2] for key in self._ledger.gone if key.startswith(f"{self.name}/")]
+        return [key.rpartition("/")[2] for key in self.ledger.gone if key.startswith(f"{self.name}/")]
 
     @property
     def counted(self) -> int:
@@ -279,12 +279,12 @@ class State(ViewState, kw_only=True):
     change: Change = msgspec.field(default_factory=Change)
 
     def __post_init__(self) -> None:
-        self._ledger.of, self._ledger.history = () if self.of[1:] else self.of, MAX_DELIVERIES
+        self.ledger.of, self.ledger.history = () if self.of[1:] else self.of, MAX_DELIVERIES
         for stream in self.streams.values():
             self._add(stream)
 
     def _add(self, stream: Stream) -> None:
-        self.streams[stream.name], stream._ledger = stream, self._ledger
+        self.streams[stream.name], stream.ledger = stream, self.ledger
 
     @property
     def shown(self) -> list[Stream]:

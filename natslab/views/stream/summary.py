@@ -431,19 +431,19 @@ def describe_jobs(stream: Stream) -> str:
 def awaits_ack(stream: Stream, slot: Slot) -> bool:
     """Return whether a message has been delivered, and is neither settled nor exhausted."""
     return not is_exhausted(stream, slot) and any(
-        consumer.awaits_ack(slot.seq) for consumer in stream._ledger.of_stream(stream.name)
+        consumer.awaits_ack(slot.seq) for consumer in stream.ledger.of_stream(stream.name)
     )
 
 
 def is_exhausted(stream: Stream, slot: Slot) -> bool:
     """Return whether a message reached max_deliver at some consumer without being acked."""
-    cells = (consumer.cells.get(slot.seq) for consumer in stream._ledger.of_stream(stream.name))
+    cells = (consumer.cells.get(slot.seq) for consumer in stream.ledger.of_stream(stream.name))
     return any(cell and cell.state == "exhausted" for cell in cells)
 
 
 def is_unwanted(stream: Stream, slot: Slot) -> bool:
     """Return whether no consumer's filters match the message's subject."""
-    return not any(consumer.wants(slot.subject) for consumer in stream._ledger.of_stream(stream.name))
+    return not any(consumer.wants(slot.subject) for consumer in stream.ledger.of_stream(stream.name))
 
 
 def next_to_expire(stream: Stream) -> Slot | None:
