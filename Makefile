@@ -144,7 +144,7 @@ alone: $(STAMP)
 # It needs a newer nats-py too, whose older versions `soak` tests.
 oldest:
 	@mkdir -p $(VENV)-oldest
-	@sed -n 's/.*"\([a-zA-Z][a-zA-Z-]*\)>=\([0-9.]*\).*/\1==\2/p' pyproject.toml | \
+	@sed -n 's/.*"\([a-zA-Z][a-zA-Z0-9-]*\)>=\([0-9.]*\).*/\1==\2/p' pyproject.toml | \
 	  grep -vixFf tests/colab-packages.txt | grep -vE '^(tornado|nats-py)=' > $(VENV)-oldest/constraints.txt
 	$(MAKE) unit VENV=$(VENV)-oldest CONSTRAINTS=$(VENV)-oldest/constraints.txt
 

@@ -143,6 +143,7 @@ def test_intel_macs_need_no_compiler(extras, env, tmp_path):
 @pytest.mark.parametrize("platform", PLATFORMS)
 def test_the_pinned_versions_need_no_compiler(platform, env, tmp_path):
     for python in re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text(encoding="utf-8")):
+        env["MACOSX_DEPLOYMENT_TARGET"] = "15.0" if python == "3.15" else "13.0"  # as the page says
         resolve = f"uv pip compile -q --python-platform {platform} --python-version {python}"
         run(f"{resolve} pyproject.toml --extra lab -c constraints.txt > '{tmp_path}/chosen.txt'", ROOT, env)
         run(f"{resolve} chosen.txt --only-binary :all: --no-binary nkeys >/dev/null", tmp_path, env)
