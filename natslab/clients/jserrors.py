@@ -32,7 +32,7 @@ def explain(code: int, subject: str, body: dict[str, Any], description: str) -> 
         suffix = f" (error {code})" if code else ""
         return f"JetStream rejected the request: {text}{suffix}.", _UNCHANGED_HINT
     entry = _find_special_case(code, text) or entry
-    names = _placeholders(subject, body) | {"said": text}
+    names = _placeholders(subject, body) | {"error": text}
     return f"{fill(entry.meaning, names)} (error {code}).", _format_hint(entry.advice, names)
 
 

@@ -22,7 +22,7 @@ GROUPS = {
     "storage": "The server's log: JetStream",
     "jetstream": "JetStream's error codes",
 }
-#: What a JetStream error's sentences say if the request is not known. `{said}` is the server's description.
+#: What a JetStream error's sentences say if the request is not known. `{error}` is the server's description.
 PLACEHOLDERS = {
     "place": "the stream",
     "Place": "The stream",
@@ -48,7 +48,7 @@ _GENERAL_PHRASES = {
     " ({stream})": "",
     " ({name})": "",
 }
-_DESCRIPTION_SLOT = re.compile(r":? ?\{said\}")
+_DESCRIPTION_SLOT = re.compile(r":? ?\{error\}")
 
 Level = Literal["problem", "note", "routine"]
 Follows = Literal["server", "route", "leafnode", "gateway", "election", "replica", "raft group"]

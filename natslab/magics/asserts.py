@@ -37,7 +37,7 @@ def message_call(node: ast.Assert, function: Literal["why", "found"]) -> ast.exp
         ast.Tuple([ast.Constant(ast.unparse(operand)), _as_lambda(operand)], ast.Load())
         for operand in _operands(node.test)
     ]
-    keywords = [] if node.msg is None else [ast.keyword("said", node.msg)]
+    keywords = [] if node.msg is None else [ast.keyword("assert_message", node.msg)]
     call = ast.Call(
         ast.Attribute(module, function, ast.Load()),
         [ast.Constant(ast.unparse(node.test)), *operands],
@@ -54,11 +54,11 @@ def why(test: str, *operands: tuple[str, Callable[[], Any]]) -> str:
     return f"{message} If an earlier cell was run twice or skipped, restart the kernel and run all cells."
 
 
-def found(test: str, *operands: tuple[str, Callable[[], Any]], said: object = "") -> str:
+def found(test: str, *operands: tuple[str, Callable[[], Any]], assert_message: object = "") -> str:
     """Return a sentence with the failed expression `test` and the values of its operands.
 
-    Each operand is its source and a function that evaluates it; one that raises is left out. `said` is the
-    assert's own message.
+    Each operand is its source and a function that evaluates it; one that raises is left out.
+    `assert_message` is the assert's own message.
     """
     values = []
     for text, value in operands:
@@ -66,7 +66,7 @@ def found(test: str, *operands: tuple[str, Callable[[], Any]], said: object = ""
             values.append(f"{_truncate(text)} is {_truncate(repr(value()))}")
         except Exception:
             continue
-    remark = f" ({said})" if said else ""
+    remark = f" ({assert_message})" if assert_message else ""
     if not values:
         return f"This assertion failed: {_truncate(test)}{remark}."
     return f"Expected {_truncate(test)}{remark}, but {' and '.join(values)}."

@@ -64,7 +64,7 @@ def test_notebook_edited_during_its_run_is_not_overwritten(typed, tmp_path):
 def test_progress_of_one_learner_is_named_after_the_folder(typed, snapshot):
     typed("natslab lessons ann --only 01")
     assert typed("natslab progress ann") == snapshot
-    progress.append_record(Path("ann"), progress.Record("01", "bet", "copies", True, said="5"))
+    progress.append_record(Path("ann"), progress.Record("01", "bet", "copies", True, choice="5"))
     assert mentions(typed("natslab progress ann"), "ann")
 
 

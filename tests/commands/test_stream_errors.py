@@ -219,7 +219,7 @@ class TestErrorCodes:
     def test_explanations_have_no_unfilled_placeholders(self, go: Bench) -> None:
         for code in list_codes():
             assert not re.search(
-                r"\{said|the server says|:\s*\.", f"{find_code(code).means} {find_code(code).do}"
+                r"\{error|the server says|:\s*\.", f"{find_code(code).means} {find_code(code).do}"
             ), code
 
     def test_list(self, go: Bench, snapshot) -> None:

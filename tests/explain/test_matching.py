@@ -104,7 +104,7 @@ def test_every_entry_has_a_next_step():
         assert entry.name.isdigit() or (entry.title and (entry.texts or entry.common_texts or entry.calls)), (
             entry.name
         )
-        assert not re.search(r"\{(said|place|stream)\}", entry.means + entry.do, re.IGNORECASE), entry.name
+        assert not re.search(r"\{(error|place|stream)\}", entry.means + entry.do, re.IGNORECASE), entry.name
         if entry.next.startswith("%"):
             parse(entry.next)
         shlex.split(entry.next)

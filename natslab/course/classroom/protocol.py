@@ -81,11 +81,11 @@ Broadcast: TypeAlias = Heartbeat | Closed | Picture | Fault
 
 
 class Vote(msgspec.Struct):
-    """A learner's guess (`said`) on a prediction. Lessons reuse names, so the question is in its key."""
+    """A learner's guess (`choices`) on a prediction. Lessons reuse names, so the question is in its key."""
 
     prediction: str = msgspec.field(name="bet")
     question: str
-    said: list[str]
+    choices: list[str] = msgspec.field(name="said")
     at: float  # by the learner's clock; of two notebooks, the later vote counts
 
 

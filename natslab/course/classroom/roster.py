@@ -124,7 +124,7 @@ class Roster:
         voted = undecided = 0
         for person in list(self._people.values()):
             vote = person.votes.get((prediction.id, prediction.text))
-            if answers := _answers(prediction, vote.said if vote else []):
+            if answers := _answers(prediction, vote.choices if vote else []):
                 counts.update(answers)
                 voted += 1
             elif person.is_present:

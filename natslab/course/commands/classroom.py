@@ -297,7 +297,8 @@ def save(context: Context, file: Path, force: bool) -> Text:
     people = teacher.roster.people()
     votes = {
         name: [
-            {"bet": v.prediction, "question": v.question, "said": v.said} for v in list(person.votes.values())
+            {"bet": v.prediction, "question": v.question, "said": v.choices}
+            for v in list(person.votes.values())
         ]
         for name, person in people.items()
     }

@@ -359,7 +359,7 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
     if is_new and card.prediction.guess and (lesson := progress.current_lesson()) is not None:
         note = progress.Record(
             lesson.name[:2], "bet", name, card.answer.right, card.prediction.text,
-            said=", ".join(card.prediction.guess), seen=card.answer.describe_result(),
+            choice=", ".join(card.prediction.guess), seen=card.answer.describe_result(),
             values=card.answer.seen,
         )  # fmt: skip
         if problem := progress.append_record(lesson.parent, note):

@@ -91,7 +91,7 @@ class RecallQuestion(PredictionCard):
             return ""
         right, result = self.answer.right, self.answer.describe_result()
         # `values` keeps the original lesson's result.
-        note = replace(self.note, right=right, about=self.prediction.text, said=choice, seen=result, t=0.0)
+        note = replace(self.note, right=right, about=self.prediction.text, choice=choice, seen=result, t=0.0)
         return progress.append_record(lesson.parent, note)
 
 

@@ -71,7 +71,7 @@ def _status_symbol(note: Record | None) -> str:
 def _format_votes(notes: list[Record]) -> str:
     """Return one prediction's question and a text bar for each distinct choice, the most frequent first."""
     lines = [f"{notes[0].lesson} {notes[0].id}: {notes[0].about}"]
-    for (choice, right), votes in Counter((note.said, note.right) for note in notes).most_common():
+    for (choice, right), votes in Counter((note.choice, note.right) for note in notes).most_common():
         bar = "#" * max(1, round(_BAR_WIDTH * votes / len(notes)))
         lines.append(f"  {bar:{_BAR_WIDTH}} {votes:2} chose {choice}{' (right)' if right else ''}")
     return "\n".join(one_line(line, 400) for line in lines)

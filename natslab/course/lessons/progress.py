@@ -44,7 +44,8 @@ Standing = Literal["sure", "shaky", "new"]
 class Record:
     """One line of the progress file: an answered prediction, or a check of a task.
 
-    `said` is the learner's guess, and `t` the Unix time. The field names are the file's keys.
+    `choice` is the learner's guess, or why a playground goal was met, and `t` is the Unix time. The field
+    names are the file's keys, except that `choice` is stored as "said".
     """
 
     lesson: str  # the lesson's two-digit number, or PLAYGROUND
@@ -52,12 +53,14 @@ class Record:
     id: str
     right: bool
     about: str = ""  # the question, or the task's heading
-    said: str = ""
-    seen: str = (
-        ""  # for a prediction the result's sentence; for a task "solution" if that was looked up first
-    )
+    choice: str = ""
+    seen: str = ""  # a prediction's result as a sentence; for a task "solution" if that was looked up first
     values: list[str] = field(default_factory=list)  # for a prediction, the individual values of the result
     t: float = 0.0
+
+
+#: The key in the file of each field of a Record.
+_KEYS = {name: name for name in Record.__dataclass_fields__} | {"choice": "said"}
 
 
 def current_notebook() -> Path:
@@ -95,7 +98,8 @@ def append_record(folder: Path, record: Record) -> str:
 
 def _format_record(record: Record) -> str:
     """Return a record's line of JSON, without its empty fields."""
-    return json.dumps({k: v for k, v in asdict(record).items() if v not in ("", [])}, ensure_ascii=False)
+    fields = {_KEYS[name]: value for name, value in asdict(record).items() if value not in ("", [])}
+    return json.dumps(fields, ensure_ascii=False)
 
 
 def format_records(records: list[Record]) -> str:
@@ -198,7 +202,7 @@ def _parse_record(fields: dict[str, Any]) -> Record | None:
         isinstance(fields.get(k), str) for k in ("lesson", "id")
     ):
         return None
-    values = {k: v for k, v in fields.items() if k in Record.__dataclass_fields__}
+    values = {name: fields[key] for name, key in _KEYS.items() if key in fields}
     try:
         return msgspec.convert({"right": False, **values}, Record)
     except msgspec.ValidationError:

@@ -84,7 +84,7 @@ class Roster:
             """Return the number of ordered pairs of learners who disagree; right answers all agree."""
             return sum(
                 n * (len(records) - n)
-                for n in Counter(record.right or record.said for record in records).values()
+                for n in Counter(record.right or record.choice for record in records).values()
             )
 
         predictions = [

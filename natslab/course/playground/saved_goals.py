@@ -74,7 +74,7 @@ class SavedGoals:
         """Return a level's goals."""
         records = [self._records.get(_make_id(level, rule)) for rule in level.rules]
         return [
-            Goal(text=r.text, met=bool(met), hint=r.hint, reason=met.said if met else "", lesson=r.lesson)
+            Goal(text=r.text, met=bool(met), hint=r.hint, reason=met.choice if met else "", lesson=r.lesson)
             for r, met in zip(level.rules, records, strict=True)
         ]
 

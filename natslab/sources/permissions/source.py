@@ -69,7 +69,7 @@ class Authorization:
         """The permissions of each of the lab's users, by user name; natslab's internal users are left out."""
         return {name: user.permissions or Permissions() for name, user in lab_users(self._fleet).items()}
 
-    def explain(self, client: BaseClient, said: str, unheard: bool) -> str:
+    def explain(self, client: BaseClient, error: str, unheard: bool) -> str:
         """Record a permissions violation that a client received, and return its explanation as text.
 
         The lab calls this on the client's event loop.
@@ -77,11 +77,11 @@ class Authorization:
         Parameters
         ----------
         client: the client that was refused.
-        said: the server's error text, e.g. 'Permissions Violation for Publish to "orders.new"'.
+        error: the server's error text, e.g. 'Permissions Violation for Publish to "orders.new"'.
         unheard: True if the client has no `error_cb`. A new violation is then also logged as a warning, if a
             user is watching.
         """
-        violation = explain(said, client, client_user(client, self._fleet))
+        violation = explain(error, client, client_user(client, self._fleet))
         connection = (
             nats_py.server_info(client).get("server_id", ""),
             nats_py.server_info(client).get("client_id", 0),

@@ -135,4 +135,4 @@ def test_workshop_on_jupyterhub(browser, tmp_path):
         restore_work(page, archive)
         expect(page.locator(".natslab-course").get_by_test_id(LESSON)).to_contain_text("5 of 6")
         expect(page.locator(".natslab-course").get_by_test_id(LESSON)).to_contain_text("1 of 1")
-        assert [(record.id, record.said) for record in progress.read_records(folder)] == [("copies", "5")]
+        assert [(record.id, record.choice) for record in progress.read_records(folder)] == [("copies", "5")]

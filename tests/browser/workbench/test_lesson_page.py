@@ -96,7 +96,7 @@ def test_reader_predicts_first_and_runs_each_experiment_with_one_key(folder, not
     cell(8).locator(".cm-content").click()
     (folder / "go").touch()
     expect(cell(6).locator(".nl-right")).to_be_visible()
-    assert [(r.id, r.said) for r in progress.read_records(folder)] == [("copies", "5"), ("typed", "42")]
+    assert [(r.id, r.choice) for r in progress.read_records(folder)] == [("copies", "5"), ("typed", "42")]
     page.keyboard.type("1/0")
     page.keyboard.press("Shift+Enter")
     expect(cell(8)).to_contain_text("ZeroDivisionError")

@@ -158,7 +158,7 @@ def test_three_learners_finish_the_workshop_with_their_own_progress(browser, tmp
         assert len({tuple(seat.guesses.values()) for seat in seats.values()}) == len(NAMES)
         for works, seat in zip(read_roster(folders).learners.values(), seats.values(), strict=True):
             scored = [work.scored_record(*key) for work in works.values() for key in work.exercises]
-            assert {(r.lesson, r.id): r.said for r in scored if r and r.kind == "bet"} == seat.guesses
+            assert {(r.lesson, r.id): r.choice for r in scored if r and r.kind == "bet"} == seat.guesses
             assert all(scored) and [r.right for r in scored if r.kind == "task"] == [True] * len(TASKS)
         failures = [sum(r.kind == "task" and not r.right for r in progress.read_records(f)) for f in folders]
         assert failures == [0] * (len(NAMES) - 1) + [2]

@@ -102,7 +102,7 @@ def test_click_before_an_experiment_does_not_make_the_prediction_wrong(learner, 
     learner.step("15-09")
     expect(learner.cell("15-09").locator(f"{CARD} .natslab-note")).to_contain_text("ack ORDERS billing 1")
     expect(learner.cell("15-09").locator(".nl-right")).to_be_visible()
-    assert [(r.said, r.right) for r in progress.read_records(jupyter.docs / "reader")] == [("0", True)]
+    assert [(r.choice, r.right) for r in progress.read_records(jupyter.docs / "reader")] == [("0", True)]
 
 
 @pytest.mark.parametrize("learner", ["04-queue-groups.ipynb"], indirect=True)

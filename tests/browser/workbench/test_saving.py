@@ -69,7 +69,7 @@ def test_a_guess_is_recorded_once_although_a_what_if_repeats_its_experiment(lear
     learner.step("15-09")
     learner.step("15-09")
     expect(learner.cell("15-09").locator(TESTED)).to_be_visible()
-    assert [(r.said, r.right) for r in progress.read_records(jupyter.docs / "reader")] == [("5", False)]
+    assert [(r.choice, r.right) for r in progress.read_records(jupyter.docs / "reader")] == [("5", False)]
 
 
 @pytest.mark.parametrize("learner", ["00-meet-the-lab.ipynb"], indirect=True)

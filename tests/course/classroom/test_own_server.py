@@ -120,7 +120,7 @@ def test_learner_can_neither_read_nor_change_votes_nor_push_faults(configure, en
     forged = Vote("copies", "How many copies?", ["1"], time.time() + 100)
     run(curious._send(FROM_LEARNERS, Report("other", "k", "other", 0, [forged])))
     until(lambda: counts(teacher) == {"1": 1, "5": 1})
-    assert [v.said for v in teacher.roster.people()["other"].votes.values()] == [["5"]]
+    assert [v.choices for v in teacher.roster.people()["other"].votes.values()] == [["5"]]
     assert received == [] and other._outcome is None and other.check_ticket()
 
 

@@ -20,7 +20,7 @@ def report(name, answer="1", at=1.0, **fields):
 
 
 def votes(roster):
-    return {name: [v.said[0] for v in person.votes.values()] for name, person in roster.people().items()}
+    return {name: [v.choices[0] for v in person.votes.values()] for name, person in roster.people().items()}
 
 
 def test_kernel_adopts_what_another_saved_while_it_was_disconnected(tmp_path):

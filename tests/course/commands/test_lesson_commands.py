@@ -48,7 +48,7 @@ def test_wrong_prediction_is_recorded_and_listed_as_shaky(lesson_folder):
         "question": "How many?", "options": ["1", "5"], "said": ["1"], "seen": ["5"], "right": False,
     }  # fmt: skip
     (note,) = progress.read_records(lesson_folder)
-    assert (note.lesson, note.kind, note.id, note.right, note.said) == ("01", "bet", "copies", False, "1")
+    assert (note.lesson, note.kind, note.id, note.right, note.choice) == ("01", "bet", "copies", False, "1")
     assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "prediction")]
 
 

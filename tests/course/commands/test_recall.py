@@ -24,7 +24,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / "02-subjects-and-wildcards.ipynb"))
     for name in ("copies", "late", "gone"):
         progress.append_record(
-            tmp_path, Record("01", "bet", name, False, "?", said="0", seen="x", values=["5"])
+            tmp_path, Record("01", "bet", name, False, "?", choice="0", seen="x", values=["5"])
         )
     return tmp_path
 

@@ -13,7 +13,7 @@ from natslab.errors import CommandError
 
 
 def prediction(right: bool, name: str = "copies") -> Record:
-    return Record("01", "bet", name, right, "How many?", said="1", seen="The server sent 5.")
+    return Record("01", "bet", name, right, "How many?", choice="1", seen="The server sent 5.")
 
 
 def test_latest_answer_determines_a_predictions_standing(tmp_path: Path) -> None:
