@@ -70,7 +70,7 @@ def test_sub_graph_shows_the_message_rate(go: Bench, wait_for: Waiting) -> None:
     assert f"{max(seen.json()['seconds'])}  █" in repr(seen)  # the 200 may fall into two seconds
     go("pub {s} x --count 100")
     wait_for(lambda: seen.ended)
-    assert sum(seen.json()["seconds"]) == seen.heard.count == 300
+    assert sum(seen.json()["seconds"]) == seen.subscription.count == 300
 
 
 def test_top(go: Bench, lab: Lab, tmp_path: Path) -> None:
@@ -99,7 +99,7 @@ def test_traffic_is_counted_by_kind(go: Bench, wait_for: Waiting) -> None:
     go("pub news x --count 5")
     go("request help me")
     wait_for(lambda: seen.json() == {"messages": 5, "requests": 1, "replies": 1})
-    assert seen.stop().ended and seen.heard.ended
+    assert seen.stop().ended and seen.subscription.ended
 
 
 def test_requests_are_filtered_by_account_and_ordered(go: Bench, wait_for: Waiting) -> None:

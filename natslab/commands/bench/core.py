@@ -70,7 +70,7 @@ async def pub(context: Context, **flags: Any) -> Measured:
     for receiver in receivers:
         with contextlib.suppress(Timeout):  # the subscriber may expect more messages
             await receiver.until(1.0)
-        result.heard.append(receiver)
+        result.receivers.append(receiver)
     result.beside = await job.measure_nats_py()
     return result
 

@@ -202,7 +202,7 @@ def _draw_notes(pen: Pen, run: Measured, y: float) -> float:
 
     With nothing to draw, return `y` - 12.
     """
-    lines = [line for receiver in run.heard for line in receiver.text().splitlines()]
+    lines = [line for receiver in run.receivers for line in receiver.text().splitlines()]
     for i, line in enumerate([*lines, *(f"Note: {note}" for note in run.notes)]):
         pen.label(f"more/{i}", _LEFT, y + 18 * i, _space_thousands(line), "t12 ink2", max_width=852)
         if i == len(lines) + len(run.notes) - 1:

@@ -50,7 +50,7 @@ class Measured(Result):
         self.seconds = meter.seconds
         self.rate = meter.rate
         self.facts = facts
-        self.heard: list[Result] = []  # the session's `bench sub` jobs that received it
+        self.receivers: list[Result] = []  # the session's `bench sub` jobs that received it
         self.did = did(self.count)
         self.counts = counts or {}
         self.lab, self.servers = job.server.describe_lab(job.context)
@@ -71,7 +71,7 @@ class Measured(Result):
         return "\n".join(
             [
                 mark_varying("measured", f"{self.did}\nmeasured: {self.measured()}"),
-                *(receiver.text() for receiver in self.heard),
+                *(receiver.text() for receiver in self.receivers),
             ]
         )
 

@@ -51,7 +51,7 @@ class _TrafficCounter(Handle):
 class Traffic(Rate):
     """A live table of message counts and rates, with one row per kind of message."""
 
-    heard: _TrafficCounter
+    subscription: _TrafficCounter
 
     def __init__(self, context: Context, counter: _TrafficCounter) -> None:
         super().__init__(context, counter)
@@ -62,21 +62,21 @@ class Traffic(Rate):
 
         Rates are per second, over an interval of at least one second.
         """
-        (since, before), kinds = self._previous, self.heard.kinds
+        (since, before), kinds = self._previous, self.subscription.kinds
         self._previous = time.monotonic(), kinds.copy()
         rates = {kind: (n - before[kind]) / max(1.0, time.monotonic() - since) for kind, n in kinds.items()}
         rows = [
             [
                 kind,
                 f"{kinds[kind]:,}",
-                format_size(self.heard.sizes[kind]),
+                format_size(self.subscription.sizes[kind]),
                 f"{rate:,.0f}",
                 text_bar(rate, max(rates.values())),
             ]
             for kind, rate in sorted(rates.items())
         ]
         columns = ["Kind", "Messages", "Payload", "Per second", ""]
-        return Rows(self.heard.what, columns, rows, dict(kinds), f"No {self.heard.what} yet.")
+        return Rows(self.subscription.what, columns, rows, dict(kinds), f"No {self.subscription.what} yet.")
 
 
 @NATS.verb("traffic", example="%nats traffic 'orders.>'")

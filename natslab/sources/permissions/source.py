@@ -69,7 +69,7 @@ class Authorization:
         """The permissions of each of the lab's users, by user name; natslab's internal users are left out."""
         return {name: user.permissions or Permissions() for name, user in lab_users(self._fleet).items()}
 
-    def explain(self, client: BaseClient, error: str, unheard: bool) -> str:
+    def explain(self, client: BaseClient, error: str, unhandled: bool) -> str:
         """Record a permissions violation that a client received, and return its explanation as text.
 
         The lab calls this on the client's event loop.
@@ -78,8 +78,8 @@ class Authorization:
         ----------
         client: the client that was refused.
         error: the server's error text, e.g. 'Permissions Violation for Publish to "orders.new"'.
-        unheard: True if the client has no `error_cb`. A new violation is then also logged as a warning, if a
-            user is watching.
+        unhandled: True if the client has no `error_cb`. A new violation is then also logged as a warning,
+            if a user is watching.
         """
         violation = explain(error, client, client_user(client, self._fleet))
         connection = (
@@ -93,7 +93,7 @@ class Authorization:
             for earlier in self.violations[-20:]
         )
         self.record(violation)
-        if unheard and not repeated and not loop().inside() and self._attended():
+        if unhandled and not repeated and not loop().inside() and self._attended():
             # Use an empty context, or Jupyter shows the warning under the cell that connected.
             warn = logging.getLogger("natslab").warning
             asyncio.get_running_loop().call_soon(warn, "%r", violation, context=contextvars.Context())

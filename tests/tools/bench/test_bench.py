@@ -53,7 +53,7 @@ def test_bench_pub_and_sub_count_all_messages(lab: Lab, go: Bench, wait_for: Wai
     said = go("bench pub {s}.one --msgs 3001 --clients 2 --size 16")
     assert said.count == said.facts["counted"] == 3001
     assert said.bytes == 3001 * 16
-    assert said.heard == [heard]
+    assert said.receivers == [heard]
     assert heard.ended
     assert heard.result.count == 6000
     assert heard.result.bytes == 6000 * 16
