@@ -146,13 +146,13 @@ def parse_read_error(headers: bytes, body: bytes) -> str:
 
 def _compare_settings(request: bytes, response: bytes) -> dict[str, Any]:
     """Return the requested numbers and words that the server has changed or ignored; {} if it has none."""
-    asked, info = _load_object(request), _load_object(response)
-    asked, got = asked.get("config", asked), info.get("config")
-    if not (isinstance(asked, dict) and isinstance(got, dict)):
+    requested, info = _load_object(request), _load_object(response)
+    requested, got = requested.get("config", requested), info.get("config")
+    if not (isinstance(requested, dict) and isinstance(got, dict)):
         return {}
     changed = {
         key: [value, got.get(key)]
-        for key, value in asked.items()
+        for key, value in requested.items()
         if isinstance(value, int | str) and value not in _UNSET and got.get(key) != value
     }
     consumer = {"consumer": str(info.get("name", ""))} if "stream_name" in info else {}

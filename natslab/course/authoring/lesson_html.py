@@ -56,9 +56,11 @@ class LessonLayout:
         store_image: StoreImage,
         store_scenes: StoreScenes,
     ) -> None:
-        asked = {question.index for question in questions}
+        question_indexes = {question.index for question in questions}
         self._cells = [  # only the lesson's tests use raw cells
-            cell for i, cell in enumerate(notebook["cells"]) if cell["cell_type"] != "raw" and i not in asked
+            cell
+            for i, cell in enumerate(notebook["cells"])
+            if cell["cell_type"] != "raw" and i not in question_indexes
         ]
         self._roles = [_find_role(cell) for cell in self._cells]
         self._is_copy = "lesson" in notebook.get("metadata", {}).get("natslab", {})

@@ -70,8 +70,8 @@ class _Chapter:
     def _add(self, index: int, cell: dict[str, Any]) -> None:
         role = find_role(cell)
         if what_if.TAG in tags_of(cell):
-            asked = (each for each in self._questions if each.index == index)
-            self._add_text(cell["id"], *(prose.write_what_if(each, self._sources) for each in asked))
+            questions = (each for each in self._questions if each.index == index)
+            self._add_text(cell["id"], *(prose.write_what_if(each, self._sources) for each in questions))
         elif _is_text(cell):
             self._add_text(cell["id"], _HINT.sub("", source_of(cell)))
         elif role == "predict":

@@ -81,9 +81,9 @@ class LessonPage:
         A what-if question's change never does: it may break the set-up on purpose.
         """
         lesson = self._lesson
-        asked = (q.apply(lesson.originals, value) for q in lesson.questions for value in q.values or ("",))
-        is_asked = any(cell.id in each and self._is_same_code(each[cell.id], source) for each in asked)
-        return cell.role == "experiment" and not is_asked and reaches(lesson, cell, source, target)
+        variants = (q.apply(lesson.originals, value) for q in lesson.questions for value in q.values or ("",))
+        is_variant = any(cell.id in each and self._is_same_code(each[cell.id], source) for each in variants)
+        return cell.role == "experiment" and not is_variant and reaches(lesson, cell, source, target)
 
     def choose_sources(self, target: LessonCell) -> dict[str, str]:
         """Return, by id, the code that stands for each cell on the way to `target`."""

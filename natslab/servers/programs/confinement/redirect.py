@@ -45,7 +45,7 @@ _URL = LAB.get("url", "")
 _IS_SNIPPET = LAB.get("is_snippet", False)
 #: The clients that a snippet has connected.
 clients: list[Any] = []
-_told: set[str] = set()
+_shown_notes: set[str] = set()
 #: The ports of the lab that this process has learnt from a server, and those that it has connected to.
 _discovered: set[int] = set()
 _dialled: set[object] = set()
@@ -58,8 +58,8 @@ _unchecked: dict[bool, weakref.WeakKeyDictionary[Any, tuple[str, bytes]]] = {
 
 def tell(text: str) -> None:
     """Show a note once: in a snippet's output, or else in natslab's report."""
-    if text not in _told:
-        _told.add(text)
+    if text not in _shown_notes:
+        _shown_notes.add(text)
         if _IS_SNIPPET:
             print(f"natslab: {text}", file=sys.stderr, flush=True)
         else:
