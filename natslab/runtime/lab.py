@@ -722,7 +722,7 @@ class Lab(metaclass=_LabType):
 
     def _qualify(self, name: str) -> str:
         """Return the name of a stream or bucket as NAME@ACCOUNT if only a non-default account has it."""
-        if len(self.fleet.accounts.tenants) > 1 and not loop().inside():
+        if len(self.fleet.accounts.application_accounts) > 1 and not loop().inside():
             self.refresh()
         return self._monitor.qualify(name)
 

@@ -21,12 +21,12 @@ async def fetch_sharing(
     left out. Returns {} without any request if the default account is the only one. Only the first
     MAX_ACCOUNTS names in sorted order are queried.
     """
-    tenants = sorted(set(names) - set(topology.internal_accounts))[:MAX_ACCOUNTS]
-    if tenants == [topology.default_account]:
+    application_accounts = sorted(set(names) - set(topology.internal_accounts))[:MAX_ACCOUNTS]
+    if application_accounts == [topology.default_account]:
         return {}
-    replies = await asyncio.gather(*map(request, tenants))
+    replies = await asyncio.gather(*map(request, application_accounts))
     accounts = {}
-    for name, reply in zip(tenants, replies, strict=True):
+    for name, reply in zip(application_accounts, replies, strict=True):
         if reply and not (detail := reply["account_detail"]).get("expired"):
             accounts[name] = _extract_sharing(detail, topology.internal_accounts)
             if detail.get("mappings") and name != topology.default_account:  # it has the Snap "accountz"

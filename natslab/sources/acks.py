@@ -195,7 +195,7 @@ class AckSource:
     def _ack_subject(self, key: _Key) -> str:
         """Return the subject on which LAB receives the acks of one consumer, given its name on the tape."""
         stream, _, account = key[0].rpartition("@")
-        if account not in self._fleet.accounts.tenants or not stream:
+        if account not in self._fleet.accounts.application_accounts or not stream:
             stream, account = key[0], self._fleet.topology.default_account
         return f"{watch_prefix(account)}.$JS.ACK.{stream}.{key[1]}.>"
 

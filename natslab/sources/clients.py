@@ -52,7 +52,7 @@ class ClientSource:
         self._deferred: list[records.Report] = []
         self._servers: dict[str, str] = {}
         self._accounts: dict[str, str] = {}
-        self._tenants: set[str] = set()  # the accounts whose streams are on the tape
+        self._observed_accounts: set[str] = set()  # the accounts whose streams are on the tape
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
@@ -97,8 +97,8 @@ class ClientSource:
         if self._fleet.callout:
             self._registry.find_grant = self._fleet.callout.admitted
         accounts = self._fleet.accounts
-        self._tenants = set(accounts.tenants)
-        for account in accounts.tenants.values():
+        self._observed_accounts = set(accounts.application_accounts)
+        for account in accounts.application_accounts.values():
             for user in account.users:
                 self._registry.register_login(
                     accounts.login(user.name),
@@ -153,7 +153,7 @@ class ClientSource:
                 self._servers[report.client] = report.server
                 self._accounts[report.client] = report.account
             account = self._accounts.get(report.client, "")
-            is_observed = not account or account in self._tenants
+            is_observed = not account or account in self._observed_accounts
             if not is_observed and isinstance(report, records.Stored):
                 continue
             if attempt := _parse_attempt(report) if is_observed else None:

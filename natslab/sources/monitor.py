@@ -542,13 +542,13 @@ class Monitor:
         """
         listed = (await self._request(server, "accountz") or {}).get("accounts") or []
         defined = [name for name in listed if name not in ("$G", "$SYS")]  # every server has those
-        names = [*self._fleet.accounts.tenants, *self._sharing_data, *seen, *defined]
+        names = [*self._fleet.accounts.application_accounts, *self._sharing_data, *seen, *defined]
         shared = await fetch_sharing(
             self._fleet.topology, names, lambda name: self._request(server, "accountz", account=name)
         )
         # If the reply for a lab account is missing, the server is shutting down or too busy.
         if shared != self._sharing_data and all(
-            name in shared for name in self._sharing_data.keys() & self._fleet.accounts.tenants
+            name in shared for name in self._sharing_data.keys() & self._fleet.accounts.application_accounts
         ):
             self.rerouting.notify()
             self._sharing_data = shared if len(shared) > 1 else {}

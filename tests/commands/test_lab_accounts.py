@@ -104,7 +104,7 @@ def test_an_account_keeps_its_streams_on_a_server_that_is_down(up: str) -> None:
     go("%natslab account rm BILLING")
     go(f"%natslab restart {server}")
     until(lambda: [stream["state"]["messages"] for stream in lab.server(server).streams()] == [1])
-    assert "SHOP" in lab.fleet.accounts.tenants
+    assert "SHOP" in lab.fleet.accounts.application_accounts
 
 
 @pytest.mark.soak
@@ -191,6 +191,6 @@ def test_exports_and_imports_can_be_removed(up: str, snapshot) -> None:
     assert [repr(go(f"%natslab {kind} ls")) for kind in ("account", "user")] == snapshot
     go("%natslab account import BILLING 'orders.*' --from SHOP --rm")
     go("%natslab account export SHOP 'orders.>' --rm")
-    accounts = lab.fleet.accounts.tenants
+    accounts = lab.fleet.accounts.application_accounts
     assert not accounts["SHOP"].exports and not accounts["BILLING"].imports
     assert "orders.>" not in dict(go("server account info SHOP").sections["Exports"])

@@ -70,7 +70,11 @@ async def _oversized_stream_error(context: Context, error: NatslabError) -> Nats
     voters = filter_running(fleet, list(fleet.topology.meta_group_of(origin_server(context))))
     capacities = [(await fleet.query(name, "jsz")).get("config", {}).get(f"max_{kind}", 0) for name in voters]
     name = fleet.accounts.user(context.lab_user)[0] if context.lab_user else fleet.topology.default_account
-    limits = fleet.accounts.tenants[name].limits if name in fleet.accounts.tenants else Limits()
+    limits = (
+        fleet.accounts.application_accounts[name].limits
+        if name in fleet.accounts.application_accounts
+        else Limits()
+    )
     if 0 <= (limit := limits.js_memory if in_memory else limits.js_disk) < size:
         owner, remedy = f"the account {name}", "raise the account's limit."
     elif 0 < (limit := max(capacities, default=0)) < size:

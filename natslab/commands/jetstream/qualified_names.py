@@ -15,10 +15,15 @@ def select_account(context: Context) -> None:
     lab = context.session.lab
     for key in ("stream", "bucket"):
         name, _, suffix = str(context.values.get(key)).rpartition("@")
-        if not name or lab is None or context.is_external or suffix not in lab.fleet.accounts.tenants:
+        if (
+            not name
+            or lab is None
+            or context.is_external
+            or suffix not in lab.fleet.accounts.application_accounts
+        ):
             continue
         users = sorted(
-            lab.fleet.accounts.tenants[suffix].users,
+            lab.fleet.accounts.application_accounts[suffix].users,
             key=lambda user: bool(user.publish_allow or user.publish_deny),
         )
         names = [user.name for user in users]

@@ -39,7 +39,7 @@ _SIZE_LIMITS = ("payload", "js_disk", "js_memory")
 def add(context: Context, name: str, **options: Any) -> Text:
     """Add an account, or replace the limits of an existing one."""
     context.lab.add_account(name, **options)
-    account = context.lab.fleet.accounts.tenants[name]
+    account = context.lab.fleet.accounts.application_accounts[name]
     limits = _describe_limits(account)
     return Text(f"The lab has the account {name}{f': {limits}' if limits else ''}.", **_account_json(account))
 
@@ -47,7 +47,7 @@ def add(context: Context, name: str, **options: Any) -> Text:
 @NATSLAB_ACCOUNT.verb("ls", "list", example="%natslab account ls", records="")
 def ls(context: Context) -> Rows:
     """List the accounts with their users, exports, imports and limits."""
-    accounts = context.lab.fleet.accounts.tenants.values()
+    accounts = context.lab.fleet.accounts.application_accounts.values()
     rows = [
         [
             account.name,

@@ -43,7 +43,9 @@ def add(context: Context, name: str, account: str | None, **permissions: Any) ->
 def ls(context: Context) -> Rows:
     """List the users with their accounts and permissions."""
     users = [
-        (tenant.name, user) for tenant in context.lab.fleet.accounts.tenants.values() for user in tenant.users
+        (tenant.name, user)
+        for tenant in context.lab.fleet.accounts.application_accounts.values()
+        for user in tenant.users
     ]
     rows = [[user.name, account, _describe_permissions(user) or "everything"] for account, user in users]
     return Rows("", ["User", "Account", "Permissions"], rows, [_user_json(*entry) for entry in users])

@@ -54,7 +54,7 @@ class Accounts:
         return tuple(tenancy.with_aliases(account, self.aliases) for account in accounts)
 
     @property
-    def tenants(self) -> dict[str, Account]:
+    def application_accounts(self) -> dict[str, Account]:
         """The learner's account and the added accounts by name, without their exports to LAB."""
         return {
             name: replace(account, exports=tuple(export for export in account.exports if export.to != (LAB,)))
@@ -183,7 +183,9 @@ class Accounts:
         """Remove an account's export of `subject`. Raises LabError if it is missing or still imported."""
         async with self._transaction() as accounts:
             exporter = self._get_editable(account)
-            if subject not in (offered := [export.subject for export in self.tenants[account].exports]):
+            if subject not in (
+                offered := [export.subject for export in self.application_accounts[account].exports]
+            ):
                 raise LabError(
                     f"The account {account} does not export {subject[:60]!r}.", available_hint(offered)
                 )
@@ -281,12 +283,14 @@ class Accounts:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""
         if name in self._fleet.topology.internal_accounts:
             raise LabError(
-                f"The account name {name} is reserved for natslab's own use.", available_hint(self.tenants)
+                f"The account name {name} is reserved for natslab's own use.",
+                available_hint(self.application_accounts),
             )
         if name not in self._accounts:
             raise LabError(
                 f"There is no account called {name[:60]!r}.",
-                f"{available_hint(self.tenants)} To add an account, run: %natslab account add NAME",
+                f"{available_hint(self.application_accounts)} "
+                "To add an account, run: %natslab account add NAME",
             )
         return self._accounts[name]
 
@@ -314,7 +318,7 @@ class Accounts:
     async def _roll_out(self, before: dict[str, Account]) -> None:
         """Send the current accounts to the servers, which still have `before`. Raises ServerError."""
         if self.operator is None:
-            await rollout.reload(self._fleet, len(self.tenants))
+            await rollout.reload(self._fleet, len(self.application_accounts))
         else:
             await rollout.push(self._fleet, self.operator, tenancy.with_tracing(before), self.effective)
 

@@ -137,7 +137,7 @@ class Callout:
             return None
         rule, responds = decision.permissions["publish"], decision.permissions["allow_responses"]
         user = User(decision.user, "", rule.get("allow", ()), rule["deny"], allow_responses=responds)
-        return may_trace(user) and decision.account in self._accounts.tenants, decision.account
+        return may_trace(user) and decision.account in self._accounts.application_accounts, decision.account
 
     def configured(self, server: Config) -> Config:
         """Return a copy of a server's Config that uses this service, with the service's account added.
@@ -145,7 +145,7 @@ class Callout:
         Raises LabError if the lab already has an account or user with the service's reserved names.
         """
         accounts = self._accounts
-        if config.ACCOUNT in accounts.tenants or config.USER in accounts.users:
+        if config.ACCOUNT in accounts.application_accounts or config.USER in accounts.users:
             raise LabError(
                 f"The account name {config.ACCOUNT} and the user name {config.USER} are reserved for the "
                 "auth callout.",

@@ -182,7 +182,7 @@ class Fleet(ServerGroup):
         """Record the lab's servers, accounts and settings in its store, if it has one. Raises ServerError."""
         if self.opened_store:
             overlays = {name: server.overlay for name, server in self.servers.items()}
-            self.opened_store.save(self.topology, self.accounts.tenants.values(), overlays)
+            self.opened_store.save(self.topology, self.accounts.application_accounts.values(), overlays)
 
     def configs(self) -> dict[str, Config]:
         """Return the configuration that each server should have for the current topology, by name.

@@ -132,5 +132,5 @@ async def _query_all(names: list[str], query: Callable[[str], Awaitable[T]]) -> 
 
 def labelled_streams(fleet: Fleet, streams: Iterable[StreamInfo]) -> list[StreamInfo]:
     """Return the streams of the lab's accounts, named as in views: NAME@ACCOUNT outside the default one."""
-    tenants, label = fleet.accounts.tenants, fleet.topology.stream_label
-    return [replace(s, name=label(s.account, s.name)) for s in streams if s.account in tenants]
+    application_accounts, label = fleet.accounts.application_accounts, fleet.topology.stream_label
+    return [replace(s, name=label(s.account, s.name)) for s in streams if s.account in application_accounts]

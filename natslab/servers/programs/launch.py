@@ -153,7 +153,7 @@ def find_identity(fleet: Fleet, name: str) -> Identity:
     login = fleet.accounts.login(name)
     file = login.get("user_credentials") or login.get("nkeys_seed")
     jwt, seed = parse_creds(Path(file).read_text(encoding="utf-8")) if file else ("", "")
-    tenant = fleet.accounts.tenants.get(account)
+    tenant = fleet.accounts.application_accounts.get(account)
     return Identity(
         account,
         may_trace=tenant is not None and may_trace(user),

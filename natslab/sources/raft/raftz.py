@@ -146,7 +146,9 @@ class RaftReports:
         Of several meta groups, only the first is reported, because they all have the same name.
         """
         topology = self._fleet.topology
-        accounts = [name for name, account in self._fleet.accounts.tenants.items() if account.jetstream]
+        accounts = [
+            name for name, account in self._fleet.accounts.application_accounts.items() if account.jetstream
+        ]
         system, *replies = await asyncio.gather(
             self._request(server, "raftz"),
             *(self._request(server, "raftz", account=name) for name in accounts),

@@ -75,11 +75,14 @@ async def _run_in_new_lab(
     async with plan.labs.take() as lab:
         lab.program_manager.policy = plan.policy
         users = find_unrestricted_users(lab, plan.services[0].user)
-        tenants, accounts = lab.fleet.accounts.tenants, [lab.fleet.accounts.user(user)[0] for user in users]
+        application_accounts, accounts = (
+            lab.fleet.accounts.application_accounts,
+            [lab.fleet.accounts.user(user)[0] for user in users],
+        )
         clients = [
             await lab.connect("natslab", user=user)
             for user, account in zip(users, accounts, strict=True)
-            if tenants[account].jetstream or user == users[0]
+            if application_accounts[account].jetstream or user == users[0]
         ]
         run = _Run(plan, Outcome(schedule), baseline, lab, clients, guess=guess)
         try:

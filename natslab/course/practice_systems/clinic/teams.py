@@ -182,7 +182,7 @@ class Pipeline(Team):
             stream, consumer = await self._fetch_info(lab)
         if _redeliveries(consumer) > _redeliveries(first):
             return f"messages in {self.stream} are processed more than once"
-        quota = lab.fleet.accounts.tenants[self.account].limits.js_disk
+        quota = lab.fleet.accounts.application_accounts[self.account].limits.js_disk
         if _reaches_limit_within_an_hour(stream, before, quota):
             return (
                 f"{self.stream} works now, but at {1 / PAUSE:.0f} messages per second "

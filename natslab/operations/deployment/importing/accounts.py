@@ -61,15 +61,15 @@ class ServerAccounts:
         self._check_names()
         self.system = str(settings.setdefault("system_account", DEFAULT_SYSTEM))
         self.accounts.setdefault(self.system, {})
-        self._has_tenants = len(self.accounts) > 1
+        self._has_several_accounts = len(self.accounts) > 1
         self.open_account = "" if server.has_operator else self._require_logins()
         self._move_global_settings()
-        tenants = [account for account in self.accounts if account != self.system] or [self._use_global()]
+        application_accounts = [name for name in self.accounts if name != self.system] or [self._use_global()]
         with_jetstream = [
-            account for account in tenants if is_enabled(self.accounts[account].get("jetstream"))
+            account for account in application_accounts if is_enabled(self.accounts[account].get("jetstream"))
         ]
-        self.home = (with_jetstream or tenants)[0]
-        if self.open_account in (with_jetstream or tenants):
+        self.home = (with_jetstream or application_accounts)[0]
+        if self.open_account in (with_jetstream or application_accounts):
             self.home = self.open_account
 
     def users(self) -> Iterator[tuple[str, Settings]]:
@@ -118,7 +118,7 @@ class ServerAccounts:
         if login.pop("token", None):
             self._report.add(self._name, "authorization.token", effect)
         # With users only in the system account, nats-server still admits anonymous clients.
-        elif "user" in login or owners - {self.system} or (owners and (login or self._has_tenants)):
+        elif "user" in login or owners - {self.system} or (owners and (login or self._has_several_accounts)):
             return ""
         else:
             self._report.add(self._name, "anonymous access", effect)
@@ -150,7 +150,7 @@ class ServerAccounts:
     def _use_global(self) -> str:
         """Create the account that replaces the global one, unless it exists, and return its name."""
         if self._global not in self.accounts:
-            has_jetstream = self._reaches_jetstream and not self._has_tenants
+            has_jetstream = self._reaches_jetstream and not self._has_several_accounts
             self.accounts[self._global] = {"jetstream": "enabled"} if has_jetstream else {}
             self._report.add(self._name, f"account {GLOBAL}", f"renamed to {self._global}")
         return self._global
