@@ -131,7 +131,7 @@ class Attached(Recording):
         self._changed = False
         return self.survey.overview if self.tape.over else run(self.survey.poll())
 
-    look = refresh  # the short name, which lessons use
+    look = refresh  # the short name, which earlier editions of the lessons use
 
     def settle(self) -> None:
         """Poll if the reports are older than 10 seconds, or than the last command that changed something.

@@ -963,7 +963,7 @@ class Lab(metaclass=_LabType):
         self.hub.activity.record()  # it may change the servers, for example by a reload
         return run(coro)
 
-    do = run_coroutine  # the short name, which lessons use
+    do = run_coroutine  # the short name, which earlier editions of the lessons use
 
     # --- tape and views -------------------------------------------------------------------------
 
@@ -1067,7 +1067,7 @@ class Lab(metaclass=_LabType):
         if self._watch and self.running:
             run(self._poll())
 
-    look = refresh  # the short name, which lessons use
+    look = refresh  # the short name, which earlier editions of the lessons use
 
     async def _poll(self) -> None:
         """Poll the link, monitoring, login and (if started) RAFT sources once; they append to the tape."""

@@ -96,7 +96,7 @@ class Overview(msgspec.Struct, omit_defaults=True):
         """The findings that are problems rather than notes."""
         return [finding for finding in self.findings if finding.level == "trouble"]
 
-    troubles = problems  # the name that lessons use
+    troubles = problems  # the name that earlier editions of the lessons use
 
     @property
     def has_failed_plugin(self) -> bool:
