@@ -147,6 +147,6 @@ def _symptoms(patient: Patient, wait: float) -> str:
 
 
 def _diagnosis(patient: Patient) -> str:
-    """Return the name of the patient's disease and its description."""
-    description = (inspect.getdoc(patient.disease) or "").replace("\n\n", " ")
-    return f"Diagnosis: {patient.disease.__name__.replace('_', ' ')}.\n{description}"
+    """Return the name of the patient's defect and its description."""
+    description = (inspect.getdoc(patient.defect) or "").replace("\n\n", " ")
+    return f"Diagnosis: {patient.defect.__name__.replace('_', ' ')}.\n{description}"

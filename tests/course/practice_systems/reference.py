@@ -6,7 +6,7 @@ from natslab._util.times import unix_time
 
 
 def diagnose(lab):
-    """Return the names of the diseases that the lab's reports and logs indicate."""
+    """Return the names of the defects that the lab's reports and logs indicate."""
     servers = [server for server in lab.servers.values() if server.state == "up"]
     first = servers[0]
     jsz = first.report("jsz", accounts=True, streams=True, consumer=True, config=True)
@@ -23,14 +23,14 @@ def diagnose(lab):
 
 
 def _refusals(server):
-    for words, disease in (
+    for words, defect in (
         ("Publish Violation", "publish_denied"),
         ("Subscription Violation", "inbox_denied"),
         ("authentication error", "unknown_user"),
         ("maximum account active connections", "connection_limit"),
     ):
         if server.log(grep=words):
-            yield disease
+            yield defect
 
 
 def _services(server, clients):

@@ -5,9 +5,9 @@ from random import Random
 import pytest
 
 from natslab import Lab
-from natslab.course.practice_systems.clinic import diseases
+from natslab.course.practice_systems.clinic import defects
 from natslab.course.practice_systems.clinic import patient as patients
-from natslab.course.practice_systems.clinic.diseases import DISEASES, Plan, disease_of
+from natslab.course.practice_systems.clinic.defects import DEFECTS, Plan, defect_of
 from natslab.course.practice_systems.clinic.patient import Patient
 from natslab.errors import NatslabError
 from natslab.loop import run
@@ -17,7 +17,7 @@ from natslab.tape.event import Mark
 from tests.course.practice_systems.reference import diagnose
 from tests.kit.external_nats import go, until
 
-SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)}
+SEEDS = {defect_of(seed).__name__: seed for seed in range(1, len(DEFECTS) + 1)}
 
 
 @pytest.fixture(autouse=True)
@@ -43,12 +43,12 @@ def doctor(lab):
 @pytest.mark.parametrize(
     "seed",
     [*SEEDS.values(), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(21, 101))],
-    ids=lambda seed: f"{seed}-{disease_of(seed).__name__}",
+    ids=lambda seed: f"{seed}-{defect_of(seed).__name__}",
 )
 def test_patient_can_be_diagnosed_and_cured(seed):
     told = repr(go(f"natslab clinic admit {seed}")) + repr(go("natslab clinic programs"))
     patient = Patient.current()
-    lab, name, rule = patient.lab, patient.disease.__name__, patient.case.rule
+    lab, name, rule = patient.lab, patient.defect.__name__, patient.case.rule
     ill = symptoms()
     assert ill
     try:
@@ -75,23 +75,23 @@ def test_patient_can_be_diagnosed_and_cured(seed):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("name", [one.__name__ for one in DISEASES if one(Plan(Random(1))).rule])
-def test_doctor_finds_the_disease_with_default_timings(name, monkeypatch):
+@pytest.mark.parametrize("name", [one.__name__ for one in DEFECTS if one(Plan(Random(1))).rule])
+def test_doctor_finds_the_defect_with_default_timings(name, monkeypatch):
     monkeypatch.undo()
     rule = Patient(SEEDS[name]).case.rule
     assert rule in {found.rule for found in go("natslab doctor --wait 10s --sample").findings}
 
 
-def test_seeds_cover_every_disease_and_are_deterministic():
-    assert len(SEEDS) == len(DISEASES) == 20
-    for disease in DISEASES:
-        assert disease(Plan(Random(1))) == disease(Plan(Random(1)))
-        assert len({repr(disease(Plan(Random(seed)))) for seed in range(10)}) > 1
+def test_seeds_cover_every_defect_and_are_deterministic():
+    assert len(SEEDS) == len(DEFECTS) == 20
+    for defect in DEFECTS:
+        assert defect(Plan(Random(1))) == defect(Plan(Random(1)))
+        assert len({repr(defect(Plan(Random(seed)))) for seed in range(10)}) > 1
 
 
-def test_new_disease_leaves_the_patients_of_lesson_41_unchanged(monkeypatch):
-    monkeypatch.setattr(diseases, "DISEASES", (*DISEASES, DISEASES[0]))
-    admitted = [disease_of(seed).__name__ for seed in (5, 17, 20, 14, 8)]
+def test_new_defect_leaves_the_patients_of_lesson_41_unchanged(monkeypatch):
+    monkeypatch.setattr(defects, "DEFECTS", (*DEFECTS, DEFECTS[0]))
+    admitted = [defect_of(seed).__name__ for seed in (5, 17, 20, 14, 8)]
     assert admitted == ["missing_ack", "wrong_filter", "subscription_leak", "full_stream", "inbox_denied"]
 
 

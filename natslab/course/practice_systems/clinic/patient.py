@@ -8,7 +8,7 @@ from random import Random
 
 from natslab._util.text import available_hint
 from natslab.clients.subject import check_subject
-from natslab.course.practice_systems.clinic.diseases import Plan, disease_of
+from natslab.course.practice_systems.clinic.defects import Plan, defect_of
 from natslab.course.practice_systems.clinic.programs import PAUSE
 from natslab.course.practice_systems.clinic.teams import Team
 from natslab.errors import CommandError, LabError, NatslabError
@@ -41,9 +41,9 @@ class Patient:
                 "This troubleshooting exercise needs its own lab, but another lab is already running.",
                 "Stop that lab first with `%natslab down`.",
             )
-        self.seed, self.disease = seed, disease_of(seed)
+        self.seed, self.defect = seed, defect_of(seed)
         self._plan = plan = Plan(Random(seed))
-        self.case = self.disease(plan)
+        self.case = self.defect(plan)
         self.programs = {program.name: program for team in plan.teams for program in team.programs}
         self.lab: Lab = plan.start()
         self._unsubscribe = session.on_target_change(self._on_target_change)

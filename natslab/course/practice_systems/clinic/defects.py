@@ -1,6 +1,6 @@
-"""The clinic's diseases. Each function breaks a healthy `Plan`; its docstring is shown after the cure.
+"""The clinic's defects. Each function breaks a healthy `Plan`; its docstring is shown after the cure.
 
-The plan is changed before anything runs, so the tape does not reveal the fault. Diseases with the same
+The plan is changed before anything runs, so the tape does not reveal the fault. Defects with the same
 symptom have the same complaint.
 """
 
@@ -21,7 +21,7 @@ _PIPELINES = ("orders", "invoices", "parcels", "refunds", "payments", "tickets",
 
 
 class Plan:
-    """The random setup of a healthy patient. A disease affects only `service` or `pipeline`."""
+    """The random setup of a healthy patient. A defect affects only `service` or `pipeline`."""
 
     def __init__(self, rng: Random) -> None:
         self.rng = rng
@@ -38,7 +38,7 @@ class Plan:
 
 
 class Case(NamedTuple):
-    """A disease's complaint, the commands that cure it, and the `doctor` rule that finds it, if any."""
+    """A defect's complaint, the commands that cure it, and the `doctor` rule that finds it, if any."""
 
     complaint: str
     cure: list[str]
@@ -262,7 +262,7 @@ def lost_quorum(plan: Plan) -> Case:
 
 
 #: Changing this list changes the patient of each seed, including those of lesson 41.
-DISEASES = (
+DEFECTS = (
     subject_typo, split_queue_group, hung_member, publish_denied, inbox_denied, unknown_user,
     connection_limit, missing_import, stale_mapping, connection_churn, subscription_leak, full_stream,
     disk_quota, repeated_message_id, wrong_filter, missing_ack, poison_message, short_ack_wait,
@@ -270,11 +270,11 @@ DISEASES = (
 )  # fmt: skip
 
 
-def disease_of(seed: int) -> Callable[[Plan], Case]:
-    """Return the disease for a seed. Seeds 1 to 20 cover each once, as do 21 to 40 in another order."""
-    block, index = divmod(seed - 1, len(DISEASES))
-    # Learners' copies of lesson 41 admit seeds up to 20, so later diseases must not change those.
-    return [*Random(block).sample(DISEASES[:20], 20), *DISEASES[20:]][index]
+def defect_of(seed: int) -> Callable[[Plan], Case]:
+    """Return the defect for a seed. Seeds 1 to 20 cover each once, as do 21 to 40 in another order."""
+    block, index = divmod(seed - 1, len(DEFECTS))
+    # Learners' copies of lesson 41 admit seeds up to 20, so later defects must not change those.
+    return [*Random(block).sample(DEFECTS[:20], 20), *DEFECTS[20:]][index]
 
 
 def _error_complaint(service: Service) -> str:
