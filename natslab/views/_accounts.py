@@ -13,13 +13,13 @@ _MAX_ARRIVALS = 100  # imports can form a cycle
 
 def client_account(state: ViewState, client: str) -> str:
     """Return the name of a lab client's account; the default one if it is unknown."""
-    return state.tenants.get(client, state.default_account)
+    return state.client_accounts.get(client, state.default_account)
 
 
 def stream_account(state: ViewState, label: str) -> str:
     """Return the account of a stream, given its name on the tape: NAME, then any @ACCOUNT and @DOMAIN."""
     for suffix in label.split("@")[1:]:
-        if suffix in state.crossings or suffix in state.tenants.values():
+        if suffix in state.crossings or suffix in state.client_accounts.values():
             return suffix
     return state.default_account
 

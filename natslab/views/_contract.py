@@ -71,7 +71,7 @@ from natslab.tape.ledger.records import Ledger
 from natslab.tape.observations import Story
 
 REPORT_SOURCES = "from the servers' monitoring data"  # SOURCES of a view of an attached NATS
-_MAX_TENANTS = 2_000  # clients whose account is remembered
+_MAX_CLIENT_ACCOUNTS = 2_000  # clients whose account is remembered
 _COMMON_EVENTS = frozenset((Server, Conn, Snap, Leader))  # the types that `fold_common` reads
 
 
@@ -88,7 +88,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     is_attached: bool = False  # an attached NATS: only its monitoring reports are known
     servers: dict[str, str] = {}  # name -> state
     default_account: str = "A"
-    tenants: dict[str, str] = {}  # lab client -> its account, unless that is the default one
+    client_accounts: dict[str, str] = {}  # lab client -> its account, unless that is the default one
     accountless: dict[str, bool] = {}  # clients that connected without knowing their account
     account_aliases: dict[str, str] = {}  # a leafnode's account -> its other name on the hub
     #: account -> (pattern, other account, its pattern there) for each import that takes messages out of it
@@ -136,16 +136,16 @@ def fold_common(state: ViewState, event: Event) -> None:
 
 
 def _set_account(state: ViewState, client: str, account: str) -> None:
-    """Record a client's account, or that it is unknown (""). Forget the oldest client beyond _MAX_TENANTS."""
+    """Record a client's account, or that it is unknown (""). Forget the oldest client at the limit."""
     account = state.account_aliases.get(account, account)
-    for clients in (state.tenants, state.accountless):
+    for clients in (state.client_accounts, state.accountless):
         clients.pop(client, None)
     if not account:
         state.accountless[client] = True
     elif account != state.default_account:
-        state.tenants[client] = account
-    for clients in (state.tenants, state.accountless):
-        if len(clients) > _MAX_TENANTS:
+        state.client_accounts[client] = account
+    for clients in (state.client_accounts, state.accountless):
+        if len(clients) > _MAX_CLIENT_ACCOUNTS:
             del clients[next(iter(clients))]
 
 
@@ -174,7 +174,7 @@ def qualify_name(state: ViewState, name: str, client: str) -> str:
 
     Otherwise return `name` unchanged. The same name in another account is a different group or service.
     """
-    return f"{name}@{state.tenants[client]}" if name and client in state.tenants else name
+    return f"{name}@{state.client_accounts[client]}" if name and client in state.client_accounts else name
 
 
 def describe_outage(state: ViewState) -> str:

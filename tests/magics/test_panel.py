@@ -316,7 +316,7 @@ def test_leafnode_connections_are_not_listed_as_clients(hub: PanelSession) -> No
             assert {connection.kind for connection in report.connections} <= {"Client"}, name
         counts = {row["name"]: row["connections"] for row in state["servers"]["rows"]}
         assert counts == {"hub": 1, "edge1": 0}
-        assert lab.view("routing").state.strangers == []
+        assert lab.view("routing").state.external_clients == []
         assert "1 client" in lab.view("topology").text()
         # Two domains may use the same name, so each row has its domain and its unqualified name.
         rows = [*state["streams"]["rows"], *state["buckets"]["rows"]]

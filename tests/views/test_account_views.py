@@ -85,7 +85,7 @@ def test_default_account_needs_no_suffix(write, start):
     lab.run("sub jobs --queue workers")
     lab.run("sub jobs --queue workers --user ann")
     state = lab.view("queue").state
-    assert list(state.groups) == ["workers"] and not state.tenants
+    assert list(state.groups) == ["workers"] and not state.client_accounts
 
 
 def test_routing_view_omits_the_mappings_of_a_jetstream_domain(write, start):

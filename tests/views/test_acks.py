@@ -468,7 +468,7 @@ def test_ack_floor_passes_exhausted_messages(shop: Shop) -> None:
     shop.until(lambda s: shop.fetch(1, timeout=0.2) or cells(s) == {1: "exhausted"})
     shop.publish(1)
     shop.respond("ack", *shop.fetch(1))
-    shop.until(lambda s: s.consumers["ORDERS/billing"].file_dseq == 4)
+    shop.until(lambda s: s.consumers["ORDERS/billing"].file_consumer_seq == 4)
     state = shop.wait_in_sync()
     assert cells(state) == {1: "exhausted", 2: "acked"}
 

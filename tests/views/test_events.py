@@ -244,7 +244,7 @@ def test_acks_ignored_by_the_server_are_not_listed():
 def test_nak_term_and_expiry_entries() -> None:
     story = messages()
     assert mentions(snapshotted(story.lines[3:]), "dd", 3, "JOBS", 4, 5)
-    guessed = [e.verb for e in story.state.entries if e.guess]
+    guessed = [e.verb for e in story.state.entries if e.is_inferred]
     assert guessed == ["expired"]
     assert any(m.classes.endswith("inferred") for m in walk(check(events, story.state).marks))
 

@@ -161,7 +161,7 @@ def test_subscribers_of_another_account_are_no_rivals(lab):
     lab.run("reply price 5 --queue q --as ours")
     lab.run("reply price 6 --queue q --as theirs --user ann")
     lab.run("request price x --as buyer")
-    assert list(lab.view("requests").state.requests[0].among) == ["ours"]
+    assert list(lab.view("requests").state.requests[0].subscribers) == ["ours"]
     assert "q@SHOP" in lab.view("routing").svg()
     state = lab.view("queue").state
     assert [m.key for m in queue.draw(state).marks if m.key.startswith("way/buyer")] == ["way/buyer>q"]
@@ -179,7 +179,7 @@ def test_reply_to_another_account_is_no_dropped_message(lab):
     lab.run("request price x --user ann")
     assert lab.view("routing").state.last.receivers == ["pricing"]
     assert lab.view("sequence", "pricing").state.messages[-1].label == "reply"
-    assert list(lab.view("requests").state.requests[0].among) == ["pricing"]
+    assert list(lab.view("requests").state.requests[0].subscribers) == ["pricing"]
 
 
 @pytest.mark.slow
@@ -258,4 +258,4 @@ def test_accounts_come_from_connz_and_a_leafnodes_alias_is_the_same_account():
     run = Replay(queue).snap("accountz", {"account_name": "HUB", "aliases": {"EDGE": "HUB"}})
     run.add(Conn(client="edge", account="EDGE"), Conn(client="own"))
     run.snap("connz", {"connections": [{"client": name, "account": "SHOP"} for name in ("own", "edge")]})
-    assert run.state.tenants == {"own": "SHOP"}
+    assert run.state.client_accounts == {"own": "SHOP"}

@@ -499,8 +499,8 @@ def test_state_stays_small() -> None:
             story.update("k1", b"x", last=1)
             story.watch(f"c{i}", consumer=f"w{i}")
     bucket = story.bucket
-    assert len(bucket.where) <= MAX_ENTRIES
-    assert sum(len(k.entries) for k in bucket.keys.values()) == len(bucket.where)
+    assert len(bucket.key_by_revision) <= MAX_ENTRIES
+    assert sum(len(k.entries) for k in bucket.keys.values()) == len(bucket.key_by_revision)
     assert len(bucket.tries) <= MAX_TRIES and len(bucket.watchers) <= MAX_WATCHERS
     assert len(story.state.inboxes) <= MAX_INBOXES
     assert bucket.refused == MAX_ENTRIES // 5
@@ -674,7 +674,7 @@ def test_real_bucket_with_1000_keys_is_deleted(lab: Lab) -> None:
         await (await lab.client("shop")).jetstream().delete_key_value("MANY")
 
     lab.run_coroutine(go())
-    state = until(lab, "MANY", lambda s: s.buckets["MANY"].told == 1000)
+    state = until(lab, "MANY", lambda s: s.buckets["MANY"].reported_keys == 1000)
     bucket = state.buckets["MANY"]
     assert len(bucket.keys) + bucket.counted == 1000 or sum(k.written for k in bucket.keys.values()) == 1000
     lab.run_coroutine(end())

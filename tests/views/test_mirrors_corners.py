@@ -56,7 +56,7 @@ def test_stale_report_keeps_newer_messages():
     story = mirrored()
     story.store("ORDERS", 7)
     story.store("COPY", 7)
-    assert (story.link("COPY").moved, story.state.streams["COPY"].own) == (story.t, 0)
+    assert (story.link("COPY").moved, story.state.streams["COPY"].published_directly) == (story.t, 0)
     story.snap("ORDERS", last=6)
     assert (story.state.streams["ORDERS"].messages, story.state.streams["ORDERS"].last) == (7, 7)
 

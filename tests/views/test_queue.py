@@ -609,7 +609,7 @@ def test_random_events_give_a_valid_picture(events: list[Event], step: float) ->
     assert_legible(scene)
     for group in state.groups.values():
         assert group.total == sum(group.members.values()) >= group.losses >= 0
-        judged = 0 if group.mixed else group.total
+        judged = 0 if group.had_external_member else group.total
         assert sum(lane.mean for lane in group.lanes.values()) == pytest.approx(judged, abs=1e-3)
         assert all(lane.var >= 0 and lane.lost <= lane.count for lane in group.lanes.values())
 

@@ -109,13 +109,13 @@ def test_external_member_suppresses_missing_messages():
     story = members("w1")
     story.sub("theirs", "workers", no=0)
     story.pub(3, to="theirs", arrives=False)
-    assert story.group().mixed and story.group().lanes["theirs"].told == 3
+    assert story.group().had_external_member and story.group().lanes["theirs"].traced_count == 3
     story.tell(Many(client="web", way="pub", subject="orders.new", count=1000))
     bulk(story, {"w1": 400}, 0.0, 1.0)
     story.state.now = 9.0
     assert not mentions(snapshotted(story.words()), 600)
     story.close("theirs")
-    assert not story.state.strangers
+    assert not story.state.external_clients
 
 
 def test_member_in_another_cluster_resets_expected_shares():
@@ -126,7 +126,7 @@ def test_member_in_another_cluster_resets_expected_shares():
         story.pub(10)
         story.tell(Conn(client=name, no=1, place=place))
         story.sub(name, "workers")
-    assert story.group().apart and not any(lane.mean for lane in story.group().lanes.values())
+    assert story.group().spans_leafnodes and not any(lane.mean for lane in story.group().lanes.values())
 
 
 def test_headline_names_the_member_that_got_everything_without_a_rival():

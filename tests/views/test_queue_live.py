@@ -61,7 +61,7 @@ def test_real_group_is_distributed_fairly() -> None:
     group = state.groups["workers"]
     assert group.total == 320 and group.losses == 0 and group.missed == 0
     assert list(group.members) == ["w1", "w2", "w3", "w4"] and all(group.members.values())
-    assert group.expected["w3"][0] == pytest.approx(50) and group.lanes["w3"].went == 200
+    assert group.expected["w3"][0] == pytest.approx(50) and group.lanes["w3"].left_after == 200
     assert group.p > NEVER_BY_CHANCE, group.members
     for name, (mean, sigma) in group.expected.items():
         assert abs(group.members[name] - mean) < 5 * sigma

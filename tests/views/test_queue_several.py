@@ -60,7 +60,7 @@ def test_fairness_is_checked_within_one_cluster() -> None:
 def test_fairness_is_not_checked_across_leafnodes() -> None:
     story = spread_out(w1="hub", w2="hub", w3="edge1")
     story.pub(60, weights={"w1": 2.0, "w3": 0.0})
-    assert story.group().fair is None and story.group().apart
+    assert story.group().fair is None and story.group().spans_leafnodes
     sentence, note = queue.describe(story.state)
     assert mentions(snapshotted(sentence), "workers", 60)
     snapshotted(note)

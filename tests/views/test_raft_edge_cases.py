@@ -108,7 +108,7 @@ def test_reports_alone_give_members_leader_and_candidate():
     rig.term, rig.leader = 2, ""
     rig.report("n3", state="CANDIDATE")
     rig.report("n1")
-    assert (open_election(group).who, group.members["n3"].role, group.members["n1"].voted) == (
+    assert (open_election(group).candidate, group.members["n3"].role, group.members["n1"].voted) == (
         "n3",
         "candidate",
         "",
@@ -159,7 +159,7 @@ def test_log_copy_keeps_old_terms_and_index_0_clears():
     log, other = Log(), Log()
     log.put(2, 1)
     other.put(5, 2)
-    log.like(other, 6)
+    log.copy_from(other, 6)
     assert (log.term(2), log.term(6)) == (1, 2)
     log.put(0, 0)
     assert (log.last, log.runs) == (0, [])
@@ -312,19 +312,19 @@ def test_a_later_term_ends_an_election_and_clears_votes():
     rig.ask("n2", 2)
     rig.grant("n3", "n2")
     rig.ask("n3", 3)
-    assert [election.over for election in rig.group.elections[-2:]] == [True, False]
+    assert [election.is_over for election in rig.group.elections[-2:]] == [True, False]
     rig.say("append", "n2", "n3", term=4, index=6, last_term=1, commit=6)
-    assert rig.group.elections[-1].over and rig.group.members["n3"].voted == ""
+    assert rig.group.elections[-1].is_over and rig.group.members["n3"].voted == ""
 
 
 def test_reply_over_a_slow_link_counts_on_arrival():
     rig = Rig().healthy()
     rig.link("n1", "n3", "delayed", 1.0)
     rig.publish()
-    assert rig.group.known["n3"] == 6
+    assert rig.group.acked_indexes["n3"] == 6
     rig.wait(3)
     rig.say("append", "n1", "n2", index=7, last_term=1, commit=7)
-    assert rig.group.known["n3"] == 7
+    assert rig.group.acked_indexes["n3"] == 7
 
 
 def test_a_merged_line_of_the_story_leads_to_its_last_event():

@@ -61,7 +61,7 @@ def test_log_stores_runs_of_equal_terms() -> None:
     other.put(6, 2)
     other.put(7, 2)
     assert log.agrees(other) == 6
-    other.like(log, 8)
+    other.copy_from(log, 8)
     assert (other.last, other.term(7), log.agrees(other)) == (8, 3, 8)
     other.cut(6)
     assert (other.last, other.term(7)) == (6, 0)
@@ -86,19 +86,19 @@ def test_candidate_counts_a_vote_only_on_arrival() -> None:
     rig.link("n2", "n3", "delayed", 0.5)
     rig.ask("n2", 2)
     one = rig.group.elections[-1]
-    assert (one.who, one.term, one.before, round(one.silence, 1)) == ("n2", 2, "n1", 6.1)
+    assert (one.candidate, one.term, one.before, round(one.silence, 1)) == ("n2", 2, "n1", 6.1)
     assert one.answers["n1"].lost
-    assert one.answers["n1"].asked < 0
+    assert one.answers["n1"].requested_at < 0
     rig.wait(0.6)
     rig.grant("n3", "n2")
     assert one.granted() == ["n2", "n3"]
-    assert one.knows(rig.state.now) == ["n2"]
+    assert one.list_received_votes(rig.state.now) == ["n2"]
     assert mentions(snapshotted(raft.describe(rig.state)[0]), "n3", "n2")
     scene = look(rig)
     assert mentions(texts(scene), 1, 2)
     assert {m.key for m in walk(scene.marks) if m.key.endswith("/half")} == {"votes/n2/n3/half"}
     rig.wait(0.5)
-    assert one.knows(rig.state.now) == ["n2", "n3"]
+    assert one.list_received_votes(rig.state.now) == ["n2", "n3"]
     scene = look(rig)
     assert mentions(texts(scene), 2)
     assert isinstance(mark(scene, "votes/n2/n3/o"), Circle)
@@ -154,7 +154,7 @@ def test_refused_vote_shows_its_reason() -> None:
     rig.grant("n3", "n2")
     rig.win("n2")
     assert (rig.group.leader, rig.group.term) == ("n2", 3)
-    assert [e.over for e in rig.group.elections[-2:]] == [True, True]
+    assert [e.is_over for e in rig.group.elections[-2:]] == [True, True]
 
 
 def test_only_leader_failure_autoplays_the_election() -> None:

@@ -164,7 +164,7 @@ def test_reports_are_used_without_raft_messages() -> None:
         rig.report(name)
     group = rig.group
     assert (group.leader, group.term, group.commit, group.quorum) == ("n2", 4, 4, 2)
-    assert group.known == {"n1": 3, "n3": 4}
+    assert group.acked_indexes == {"n1": 3, "n3": 4}
     scene = look(rig)
     snapshotted(scene.sources)
     rig.term, rig.leader = 5, "n3"

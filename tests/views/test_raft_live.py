@@ -64,7 +64,7 @@ def test_step_down_elects_a_leader_in_the_next_term(three: Trio) -> None:
     won = next(e for e in reversed(group.elections) if e.won)
     assert (won.before, won.term) == (before, term + 1)
     newest = {line.what: line for line in group.story}
-    assert (newest["down"].of, newest["ask"].of) == ([before], [won.who])
+    assert (newest["down"].of, newest["ask"].of) == ([before], [won.candidate])
     assert mentions(newest["ask"].text, term + 1, before)
     scene = raft.draw(three.state)
     assert scene.burst is not None
@@ -95,7 +95,7 @@ def test_quorum_is_lost_and_regained(three: Trio) -> None:
     three.lab.server(first).kill()
     three.lab.server(second).freeze()
     assert not three.publish(leader, timeout=1.0)
-    assert not any(side.enough for side in analysis.find_partitions(three.state, three.group))
+    assert not any(side.has_quorum for side in analysis.find_partitions(three.state, three.group))
     three.until(lambda: len(analysis.uncommitted_entries(three.state, three.group)) == 1)
     three.until(lambda: any(line.what == "timeout" for line in three.group.story))
     check(raft, three.state)
@@ -145,7 +145,7 @@ def test_failure_votes_and_leader_are_always_in_order() -> None:
             assert kinds.index("server") < kinds.index("ask") < kinds.index("grant"), three.told()
             assert kinds.index("grant") < len(kinds) - 1 - kinds[::-1].index("lead"), three.told()
             won = next(e for e in reversed(three.group.elections) if e.won)
-            assert won.who == three.leader
+            assert won.candidate == three.leader
             assert len(won.granted()) >= 2
             three.lab.server(dead).restart()
             three.even()

@@ -20,7 +20,7 @@ def test_entries_show_the_outcome_of_each_publish() -> None:
     rig = Rig().healthy()
     rig.publish()
     entry = rig.group.entries["7/1"]
-    assert (entry.messages, entry.asked, entry.seqs) == (1, 1, [6])
+    assert (entry.messages, entry.matched_publishes, entry.seqs) == (1, 1, [6])
     assert mentions(snapshotted(mark(look(rig), "entry/7/1").title), 6)
     rig.isolate("n1")
     open_ = rig.publish()
@@ -120,7 +120,7 @@ def test_isolated_leaders_entries_come_from_its_report() -> None:
     rig.wait(0.4)
     rig.report("n1")
     entry = rig.group.entries["7/1"]
-    assert (entry.guess, entry.by, entry.messages, entry.asked) == (True, "n1", 1, 1)
+    assert (entry.is_inferred, entry.by, entry.messages, entry.matched_publishes) == (True, "n1", 1, 1)
     snapshotted(mark(look(rig), "entry/7/1").title)
     rig.wait(1.2)
     rig.report("n1")
@@ -128,7 +128,7 @@ def test_isolated_leaders_entries_come_from_its_report() -> None:
     rig.link("n1", "n2", "open")
     rig.say("append", "n1", "n2", index=6, last_term=1, entries=1, ops=["message"], commit=6)
     entry = rig.group.entries["7/1"]
-    assert (entry.guess, entry.messages, entry.asked) == (False, 1, 1)
+    assert (entry.is_inferred, entry.messages, entry.matched_publishes) == (False, 1, 1)
 
 
 def test_consumer_entries_are_not_publishes() -> None:
@@ -201,7 +201,7 @@ def test_delayed_link_shows_message_position() -> None:
     assert (far.x - near.x) ** 2 + (far.y - near.y) ** 2 > 20**2
     assert near.t1 is not None
     assert near.t1 - near.t0 == pytest.approx(2.0, abs=0.01)
-    assert rig.group.members["n3"].heard == pytest.approx(near.t1, abs=0.001)
+    assert rig.group.members["n3"].last_append_at == pytest.approx(near.t1, abs=0.001)
     look(rig)
 
 

@@ -115,7 +115,7 @@ def test_delivery_of_an_older_message_is_not_one_of_the_newest():
     run.add(Deliver(stream="JOBS", consumer="c", seq=4, cseq=4, how="inferred"))
     deliver(run, "a", "w1", 1, 2, 3)
     verdicts = select_shown(run.state).verdicts
-    assert [(v.got, v.fail, v.unknown) for v in verdicts] == [(0, -1, 0), (0, 1, 0), (0, -1, 1)]
+    assert [(v.has_received, v.fail, v.unknown) for v in verdicts] == [(0, -1, 0), (0, 1, 0), (0, -1, 1)]
     run.check("JOBS")
 
 

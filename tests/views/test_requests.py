@@ -528,7 +528,11 @@ def test_state_stays_small() -> None:
     for i in range(300):
         story.ask(f"nobody.{i}")
     state = story.state
-    assert len(state.requests) == MAX_REQUESTS and state.total == 380 and len(state.past) <= MAX_KINDS + 3
+    assert (
+        len(state.requests) == MAX_REQUESTS
+        and state.total == 380
+        and len(state.evicted_counts) <= MAX_KINDS + 3
+    )
     assert state.outcomes == {"answered": 80, "no responders": 300}
     assert len(state.of_inbox) <= MAX_REQUESTS * (MAX_REPLIES + 1)
     assert len(msgspec.msgpack.encode(state)) < 400_000
@@ -663,7 +667,7 @@ def test_real_requests() -> None:
     assert state.outcomes == {"answered": 3, "no responders": 1, "timeout": 1}
     assert one.by in {"price-1", "price-2", "price-3"} and one.responders == [one.by]
     assert one.place == "n1" and one.t <= one.server and one.took > 0
-    assert set(one.among) == {"price-1", "price-2", "price-3"}
+    assert set(one.subscribers) == {"price-1", "price-2", "price-3"}
     assert refused.outcome == "no responders" and refused.refused
     assert (slow.outcome, slow.responders) == ("timeout", ["slow"]) and slow.took >= 0.09
     assert (slow.answers, slow.late) == (0, 1)
@@ -710,7 +714,7 @@ def test_a_closed_subscription_is_forgotten() -> None:
     story = price(2)
     story.tell(Sub(client="price-1", sid=1, subject="price.get", queue="price", state="closed"))
     story.ask("price.get", pick="price-2")
-    assert set(story.last.among) == {"price-2"}
+    assert set(story.last.subscribers) == {"price-2"}
 
 
 def test_echoed_trace_timestamps_an_external_reply() -> None:

@@ -227,7 +227,7 @@ def test_external_client_gets_account_and_is_forgotten():
     story = add_external_client(Story(), "sensor", "x", type="mqtt", account="B")
     assert story.state.accounts["sensor"] == "B"
     story.add(Conn(client="sensor", state="closed"))
-    assert (story.state.strangers, story.state.mqtt) == ([], [])
+    assert (story.state.external_clients, story.state.mqtt) == ([], [])
 
 
 def test_only_the_leader_of_a_stream_updates_it():
@@ -286,7 +286,7 @@ def test_an_unfinished_trace_is_shown_after_a_while():
     story = Story().sub("a", "x")
     story.pub("p", "x", end=False)
     story.add(Server(name="n1", state="up", t=story.t + 10))
-    assert story.state.last.torn
+    assert story.state.last.is_trace_incomplete
 
 
 def test_long_publisher_subject_continues_on_a_second_line():

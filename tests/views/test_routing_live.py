@@ -454,7 +454,7 @@ def test_filtered_view_shows_only_matching_publishers() -> None:
     for client, subject in (("talker", "order.test"), ("you", "board.traffic")):
         event = Pub(id=f"c/{client}/1", client=client, subject=subject, traced=True, t=1.0)
         routing.fold(state, event)
-    assert state.speakers == ["you"]
+    assert state.shown_publishers == ["you"]
     drawn = {m.key for m in walk(routing.draw(state).marks)}
     assert "pub/you" in drawn
     assert not any("talker" in key for key in drawn)
@@ -469,7 +469,11 @@ def reached(lab: Lab, *of: str) -> tuple[str, list[str], list[str]]:
     state = lab.view("routing", *of).state
     check(routing, state)
     shown = select_shown(state)
-    return shown.subject, active_publishers(shown), sorted(v.sub.client for v in shown.verdicts if v.got)
+    return (
+        shown.subject,
+        active_publishers(shown),
+        sorted(v.sub.client for v in shown.verdicts if v.has_received),
+    )
 
 
 @pytest.mark.slow

@@ -224,7 +224,7 @@ def test_a_real_message_through_routes() -> None:
 
         _eventually(lambda: sent() == ["a", "b", "c"])
         last = view.state.last
-        assert last is not None and not last.torn
+        assert last is not None and not last.is_trace_incomplete
         assert {(h.place, h.client) for h in last.hops if h.via == "route" and h.step == "egress"} == {
             ("n1", "n2"),
             ("n1", "n3"),

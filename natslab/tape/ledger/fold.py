@@ -121,7 +121,7 @@ def _on_drop(ledger: Ledger, event: Drop) -> None:
             is_certain = event.why != "purged" or (seq < stream.first and is_wanted)
             if assumed_acked or (cell.waits and is_certain):
                 mark_removed(consumer, cell, event.t)
-        if consumer.file_t < 0:
+        if consumer.file_read_at < 0:
             remove_purged(ledger, consumer, event.t)
 
 
@@ -144,7 +144,7 @@ def _on_deliver(ledger: Ledger, event: Deliver) -> None:
     elif event.client not in ("", known.client):
         kind = "shared" if known.client else "attributed"
         ledger.entries.append(Entry(kind, event.stream, event.consumer, event.seq))
-    is_new_attempt = cell and event.attempt > cell.attempt and event.cseq > consumer.file_dseq
+    is_new_attempt = cell and event.attempt > cell.attempt and event.cseq > consumer.file_consumer_seq
     if cell and is_new_attempt and cell.t < ledger.reach.find_leader(consumer.key)[1]:
         consumer.floor = min(consumer.floor, event.seq - 1)  # an ack may be lost with the previous leader
     record_delivery(ledger, consumer, event)

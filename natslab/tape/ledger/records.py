@@ -39,7 +39,7 @@ class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
     t: float  # tape seconds of the delivery; negative if unknown
     client: str = ""  # the receiver, if it is a client of this lab
     reply: str = ""
-    cseq: int = 0
+    consumer_seq: int = 0
     pending: int = 0
     held: bool = False
     inferred: bool = False  # known only from the consumer's counters
@@ -119,9 +119,9 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     untracked_redelivered: int = 0  # number of redelivered messages without cells
     reported: dict[str, int] = {}  # the server's counters
     reported_at: float = -1.0  # when they were reported; negative if never
-    file_t: float = -1.0  # when its state file was last read; negative if never
+    file_read_at: float = -1.0  # when its state file was last read; negative if never
     file_pending: int = 0
-    file_dseq: int = 0  # deliveries counted by the state file
+    file_consumer_seq: int = 0  # deliveries counted by the state file
     disputed: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
     clients: dict[str, int] = {}  # client -> deliveries
     resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
@@ -160,7 +160,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     @property
     def reconstructed(self) -> bool:
         """Whether it is a memory consumer without a state file, known only from events and counters."""
-        return self.memory and self.file_t < 0
+        return self.memory and self.file_read_at < 0
 
     @property
     def settled_to(self) -> int:
@@ -399,7 +399,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
 
     def count_unacked(self, consumer: Consumer) -> int:
         """Return the server's latest num_ack_pending, or the ledger's own count after later events."""
-        latest = max(consumer.changed, consumer.file_t, self.streams[consumer.stream].dropped)
+        latest = max(consumer.changed, consumer.file_read_at, self.streams[consumer.stream].dropped)
         is_current = consumer.reported and consumer.reported_at > latest
         return consumer.reported["pending"] if is_current else consumer.pending
 

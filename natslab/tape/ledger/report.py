@@ -122,7 +122,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if event.t >= consumer.changed:
         consumer.undelivered = report.num_pending
     _check_disputed(ledger, consumer, event.t)
-    if consumer.file_t < 0:
+    if consumer.file_read_at < 0:
         _reconstruct(ledger, consumer, event.t)
     _reopen_below_floor(ledger, consumer)
 
@@ -215,7 +215,11 @@ def _set_position(
         consumer.first = consumer.skipped_to = delivered + 1
         consumer.cells = {n: cell for n, cell in consumer.cells.items() if cell.state in SETTLED}
         consumer.waiting, consumer.runs = 0, []
-    if live and consumer.is_unconfirmed and (t >= consumer.file_t or dseq >= consumer.file_dseq):
+    if (
+        live
+        and consumer.is_unconfirmed
+        and (t >= consumer.file_read_at or dseq >= consumer.file_consumer_seq)
+    ):
         fresh, consumer.is_unconfirmed = True, False
     if fresh and (dseq < consumer.dseq or delivered < consumer.delivered):
         _roll_back(ledger, consumer, dseq, delivered)
@@ -241,7 +245,7 @@ def _roll_back(ledger: Ledger, consumer: Consumer, dseq: int, delivered: int) ->
         set_state(consumer, gone, "gone")
     consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
     consumer.dseq, consumer.delivered, consumer.accounted = dseq, delivered, dseq
-    consumer.file_dseq = min(consumer.file_dseq, dseq)
+    consumer.file_consumer_seq = min(consumer.file_consumer_seq, dseq)
     consumer.max_passed = consumer.passed = min(consumer.passed, delivered)
     consumer.first, consumer.skipped_to, consumer.resumes = (
         min(seq, delivered + 1) for seq in (consumer.first, consumer.skipped_to, consumer.resumes)
@@ -309,9 +313,9 @@ def _on_file_report(ledger: Ledger, event: Snap, report: StateFile) -> None:
     consumer.first = consumer.first or next((seq for seq, cseq in pending.items() if cseq == 1), 0)
     left_out, left_out_again = report.left_out, report.left_out_again
     horizon = max(pending, default=0) if left_out else delivered
-    consumer.file_t, consumer.file_pending = event.t, len(pending) + left_out
-    consumer.file_dseq = dseq
-    consumer.accounted = max(consumer.accounted, consumer.file_dseq)
+    consumer.file_read_at, consumer.file_pending = event.t, len(pending) + left_out
+    consumer.file_consumer_seq = dseq
+    consumer.accounted = max(consumer.accounted, consumer.file_consumer_seq)
     consumer.disputed.clear()
     for seq in [s for s, c in consumer.cells.items() if s > horizon and c.waits] if left_out else ():
         set_state(consumer, consumer.cells.pop(seq), "gone")  # now counted in `unlisted`
@@ -383,7 +387,7 @@ def _close_unlisted(
     """
     for seq, cell in consumer.cells.items() if consumer.waiting else ():
         if cell.state in WAITING and seq <= horizon and seq not in pending:
-            counted = cell.last is not None and 0 < cell.last.cseq <= consumer.file_dseq
+            counted = cell.last is not None and 0 < cell.last.consumer_seq <= consumer.file_consumer_seq
             if t - cell.t < LAG and not counted:  # the file may predate the delivery
                 consumer.disputed[seq] = "over"
             else:

@@ -74,7 +74,7 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     if cell is not None and event.attempt < cell.attempt and event.how == "inferred":
         return
     # A delivery that the state file already counted is stale: the file decides whether it is pending.
-    stale = 0 < event.cseq <= consumer.file_dseq or event.seq <= consumer.floor
+    stale = 0 < event.cseq <= consumer.file_consumer_seq or event.seq <= consumer.floor
     consumer.delivered = max(consumer.delivered, event.seq)
     if cell is None:
         counted = consumer.runs and consumer.awaits_ack(event.seq)
@@ -102,7 +102,7 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
             previous.is_overdue = (
                 bool(consumer.reported) and not cell.acked_attempt and event.t - previous.since >= 0.9 * wait
             )
-        consumer.accounted += event.cseq > consumer.file_dseq or not event.cseq
+        consumer.accounted += event.cseq > consumer.file_consumer_seq or not event.cseq
         attempt = Attempt(n=event.attempt, t=event.t, inferred=event.how == "inferred")
         cell.attempts = [*cell.attempts[-MAX_ATTEMPTS + 1 :], attempt]
         if previous is not None:
@@ -113,7 +113,7 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
         attempt.t = event.t
     if event.how == "observed":
         attempt.client, attempt.reply, attempt.held = event.client, event.reply, event.held
-        attempt.cseq, attempt.pending = event.cseq, event.pending
+        attempt.consumer_seq, attempt.pending = event.cseq, event.pending
     cell.t = max(cell.t, event.t)
     if event.attempt > cell.attempt:
         raise_attempt(consumer, cell, event.attempt)

@@ -89,7 +89,7 @@ def _is_blocked(consumer: Consumer) -> bool:
 def _urgency(state: State, consumer: Consumer) -> tuple[bool, bool, bool, int, str]:
     """Return a consumer's sort key: leaderless first, then blocked, with a finding, largest backlog."""
     backlog = consumer.num_pending + consumer.num_ack_pending
-    healthy = consumer.name not in state.troubles
+    healthy = consumer.name not in state.problems
     return bool(consumer.leader), not _is_blocked(consumer), healthy, -backlog, consumer.name
 
 

@@ -79,7 +79,7 @@ def mirrors_sheet(state: State) -> Sheet:
 
 def _urgency(state: State, link: Link) -> tuple[bool, bool, bool, int, str]:
     """Return a link's sort key: leaderless first, then failing, with a finding, furthest behind."""
-    healthy = link.copy.name not in state.troubles
+    healthy = link.copy.name not in state.problems
     return bool(link.copy.leader), not link.origin.error, healthy, -link.behind, link.copy.name
 
 

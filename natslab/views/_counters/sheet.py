@@ -47,7 +47,7 @@ class Row:
 
     def annotate(self, state: State, group: Group) -> Row:
         """Flag this row in place if `group` has a finding, a stale report or no leader; return it."""
-        if not self.alarm and (finding := state.troubles.get(group.name)):
+        if not self.alarm and (finding := state.problems.get(group.name)):
             self.alarm, self.finding = True, finding.sentence
             self.detail = format_rule(finding.rule)
         if group.stale:

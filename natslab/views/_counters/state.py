@@ -25,7 +25,7 @@ class State(ViewState, kw_only=True):
     streams: dict[str, Stream] = {}
     consumers: dict[str, Consumer] = {}
     scrape: Scrape = msgspec.field(default_factory=Scrape)
-    troubles: dict[str, Finding] = {}  # the doctor's most urgent finding, by stream or consumer
+    problems: dict[str, Finding] = {}  # the doctor's most urgent finding, by stream or consumer
     rounds: list[int] = []  # numbers of the events that ended each polling round
     with_consumers: bool = False
     # Changes are staged until their round is complete, because a consumer's position is compared with its
@@ -84,7 +84,7 @@ def fold(state: State, event: Event) -> None:
         state.next_consumers[data["name"]] = None if "gone" in data else msgspec.convert(data, Consumer)
     elif event.what == "overview":
         troubles = msgspec.convert(data, Overview).problems
-        state.troubles = {finding.path: finding for finding in reversed(troubles) if finding.path}
+        state.problems = {finding.path: finding for finding in reversed(troubles) if finding.path}
     elif event.what == SCRAPE:
         state.scrape, state.rounds = msgspec.convert(data, Scrape), [*state.rounds[-MAX_ROUNDS:], event.n]
         _commit(state.next_streams, state.streams)

@@ -85,7 +85,7 @@ def _build_sheet(state: State, kind: Kind) -> Sheet:
     largest = max(s.bytes for s in streams)
     sheet.add_ranked(
         streams,
-        lambda s: (bool(s.leader), not _is_full(s), s.name not in state.troubles, -s.bytes, s.name),
+        lambda s: (bool(s.leader), not _is_full(s), s.name not in state.problems, -s.bytes, s.name),
         lambda s: _stream_row(state, s, kind, largest),
     )
     contents = (

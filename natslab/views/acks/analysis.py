@@ -72,7 +72,7 @@ def find_mismatches(state: State, consumer: Consumer) -> dict[str, tuple[int, in
     """
     stream = state.streams[consumer.stream]
     quiet = (
-        state.now - max(consumer.changed, consumer.file_t) > IDLE_AFTER
+        state.now - max(consumer.changed, consumer.file_read_at) > IDLE_AFTER
         and state.now - stream.active > IDLE_AFTER
     )
     statuses = [state.servers[consumer.place]] if consumer.place in state.servers else state.servers.values()

@@ -60,7 +60,7 @@ class State(ViewState, kw_only=True):
     rows: dict[str, Row] = {}
     faults: list[Fault] = []
     thresholds: dict[str, float] = {}
-    troubles: list[str] = []  # names in the doctor's findings about an external system
+    problems: list[str] = []  # names in the doctor's findings about an external system
     speed: float = 1
     first: float = 0
     last: float = 0
@@ -97,7 +97,7 @@ def fold(state: State, event: Event) -> None:
             _add_point(row, event.t)
             _update_episode(state, row, event.t)
     elif isinstance(event, Snap) and event.what == "overview" and state.is_attached:
-        state.troubles = [finding.name for finding in msgspec.convert(event.data, Overview).problems]
+        state.problems = [finding.name for finding in msgspec.convert(event.data, Overview).problems]
     elif not state.rows:
         return
     elif isinstance(event, Server) and event.state != "starting":

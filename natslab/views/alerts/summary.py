@@ -55,13 +55,13 @@ def describe(state: State) -> tuple[str, str]:
         ) or "No alert rules are being evaluated.", "To start them: %natslab metrics"
     cleared = [name for name in state.fired if name not in state.firing]
     note = f"Fired and cleared: {join_names(cleared)}." if cleared else ""
-    if not state.detail and (state.firing or not (cleared or state.troubles)):
+    if not state.detail and (state.firing or not (cleared or state.problems)):
         note = _describe_values(state)
     if state.firing:
         return f"{join_names(state.firing)} {'is' if len(state.firing) == 1 else 'are'} firing.", note
-    if state.troubles:  # the rules see only exported metrics, and wait for minutes
+    if state.problems:  # the rules see only exported metrics, and wait for minutes
         sentence = (
-            f"No alert is firing, but the doctor reports a problem with {short_name(state.troubles[0], 24)}."
+            f"No alert is firing, but the doctor reports a problem with {short_name(state.problems[0], 24)}."
         )
         return sentence, note or "For details: %natslab view overview"
     return "All alerts have cleared." if cleared else "No alert has fired.", note

@@ -85,7 +85,7 @@ def add_entry(
         if same and abs(event.t - entry.last) <= MERGE_WINDOW:
             entry.count += count
             entry.last = max(entry.last, event.t)
-            entry.guess = entry.guess or event.how == "inferred"
+            entry.is_inferred = entry.is_inferred or event.how == "inferred"
             if item not in entry.items and len(entry.items) < MAX_ITEMS:
                 entry.items.append(item)
             entry.places += [p for p in servers if p not in entry.places]
@@ -103,7 +103,7 @@ def add_entry(
         places=servers,
         about=about,
         note=note,
-        guess=event.how == "inferred",
+        is_inferred=event.how == "inferred",
     )
     # Some sources report slightly late, but all share one clock: insert in time order.
     position = len(state.entries)
@@ -147,14 +147,14 @@ def _handle_server(state: State, event: Server) -> None:
 
     "starting" adds neither, and does not replace a known state.
     """
-    name, previous = event.name, state.known.get(event.name, "")
+    name, previous = event.name, state.server_states.get(event.name, "")
     state.clusters[name] = event.cluster or state.clusters.get(name, "")
     if event.state == "starting":
-        state.known.setdefault(name, "starting")
+        state.server_states.setdefault(name, "starting")
         return
     if event.state == previous:
         return
-    state.known[name] = event.state
+    state.server_states[name] = event.state
     state.lives.append(Life(event.n, name, event.state))
     del state.lives[:-MAX_LIVES]
     verb: str = event.state

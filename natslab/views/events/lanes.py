@@ -51,7 +51,7 @@ class Lane(msgspec.Struct):
 
 def build_lanes(state: State) -> tuple[list[Lane], float]:
     """Return lanes for up to nine current or former servers, by cluster and name, and their right edge."""
-    names = sorted(state.known, key=lambda n: (state.clusters.get(n, ""), natural_key(n)))[:MAX_LANES]
+    names = sorted(state.server_states, key=lambda n: (state.clusters.get(n, ""), natural_key(n)))[:MAX_LANES]
     texts = [_local_name(state, n) for n in names]
     cols = column_positions(state)
     max_width = 52.0 if cols is WIDE else min(40.0, 140.0 / max(1, len(texts)))
@@ -124,7 +124,7 @@ def _state_before(state: State, name: str, n: int) -> str:
     if states:
         return states[-1]
     later = any(life.name == name for life in state.lives)
-    return "" if later else state.known.get(name, "")
+    return "" if later else state.server_states.get(name, "")
 
 
 def _draw_segment(key: str, x: float, y0: float, y1: float, state: str) -> list[Mark]:

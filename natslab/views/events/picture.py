@@ -135,7 +135,7 @@ def _draw_entry(
         details["where"] = ", ".join(entry.places)
     if format_detail(entry):
         details["detail"] = format_detail(entry)
-    guess = " This was inferred from other events, not reported." if entry.guess else ""
+    guess = " This was inferred from other events, not reported." if entry.is_inferred else ""
     return pen.group(f"{format_sentence(entry)}{guess}", state=details)
 
 
@@ -155,7 +155,7 @@ def _wrap_entries(shown: list[Entry], cols: Columns, width: float) -> list[Lines
 def _styled_runs(entry: Entry, cols: Columns) -> list[Run]:
     """Return an entry's text, followed by its detail, as runs with their sizes and colours."""
     ink = "" if importance_of(entry) else " ink2"
-    guess: list[Run] = [("≈ ", "")] if entry.guess else []
+    guess: list[Run] = [("≈ ", "")] if entry.is_inferred else []
     runs = []
     for text, classes in [*guess, *entry_runs(entry)]:
         size = "t12" if "mono" in classes or cols is SLIM else "t13"

@@ -40,7 +40,7 @@ class Entry(msgspec.Struct, omit_defaults=True):
     places: list[str] = []  # the servers where it happened
     about: str = ""  # shared context, e.g. stream and consumer
     note: str = ""  # a reason or detail, as its source reported it
-    guess: bool = False  # inferred, not observed
+    is_inferred: bool = False  # inferred, not observed
 
 
 class Life(msgspec.Struct, array_like=True):
@@ -64,7 +64,7 @@ class State(ViewState, kw_only=True):
     entries: list[Entry] = []
     total: int = 0
     counts: dict[str, int] = {}
-    known: dict[str, str] = {}  # server -> its state
+    server_states: dict[str, str] = {}  # server -> its state
     clusters: dict[str, str] = {}  # server -> its cluster
     lives: list[Life] = []
     wires: dict[str, tuple[str, bool]] = {}  # "a>b" -> (state, connected)

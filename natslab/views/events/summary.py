@@ -97,7 +97,7 @@ def table(state: State) -> Table:
         result.rows.append(["", "", f"{format_int(count_older(state))} earlier"])
         result.keys.append("more/")
     for entry in shown:
-        guess = "≈ " if entry.guess else ""
+        guess = "≈ " if entry.is_inferred else ""
         result.rows.append(
             [entry.kind, sanitize_text(", ".join(entry.places)), sanitize_text(guess + format_entry(entry))]
         )

@@ -30,7 +30,7 @@ def on_connection(state: State, event: Conn) -> None:
         client.status, client.server, client.is_external = "", event.place, not event.no
         if state.notice.kind == "crashed" and state.notice.client == client.name and not state.notice.count:
             state.notice = News()
-        state.away.pop(client.name, None)
+        state.departed_patterns.pop(client.name, None)
         client.reopen()
     elif event.state == "lost":
         client.status = "disconnected"
@@ -39,7 +39,7 @@ def on_connection(state: State, event: Conn) -> None:
             _close_interest(client, key, event.t)
         ended = (i for i in client.interests.values() if i.since and event.t - i.since < CANCEL_TIME)
         if patterns := [interest.text for interest in ended if not interest.queue]:
-            remember(state.away, client.name, patterns, _MAX_AWAY)
+            remember(state.departed_patterns, client.name, patterns, _MAX_AWAY)
         if event.why == HUNG_UP:
             client.status = "disconnected"
         elif client.status not in ("crashed", "exited"):

@@ -93,13 +93,15 @@ def _draw_link(state: State, plan: Plan, group: raft.Group | None, a: str, b: st
         and election.before
         and state.now - election.t < _VOTE_TIME
         and is_open
-        and election.who in (a, b)
+        and election.candidate in (a, b)
     ):
-        answer = election.answers.get(b if election.who == a else a)
-        if answer and answer.asked >= 0:
+        answer = election.answers.get(b if election.candidate == a else a)
+        if answer and answer.requested_at >= 0:
             colour, text = (
                 "retry",
-                {None: "vote for me?", True: f"voted for {election.who}", False: "vote refused"}[answer.ok],
+                {None: "vote for me?", True: f"voted for {election.candidate}", False: "vote refused"}[
+                    answer.ok
+                ],
             )
     pen.path("line", points_path(points), f"edge {colour}", 2, dash="" if is_open else "3 4")
     x, y = points[1][0], plan.replicas[a].bottom + 18
@@ -117,11 +119,11 @@ def _find_timer_start(state: State, group: raft.Group, member: raft.Member) -> f
     """Return when a server that is waiting for a leader last had a reason to restart its election timer."""
     leader = raft.leader_of(state.raft, group)
     is_led = leader is not None and raft.can_talk(state.raft, leader.name, member.name)
-    if member.role == "leader" or (is_led and state.now - member.heard < _SILENCE):
+    if member.role == "leader" or (is_led and state.now - member.last_append_at < _SILENCE):
         return None
     if len(raft.reachable_peers(state.raft, group, member.name)) < group.quorum:
         return None  # it cannot win
-    times = [member.heard, *(e.t for e in group.elections if member.name in e.granted())]
+    times = [member.last_append_at, *(e.t for e in group.elections if member.name in e.granted())]
     return max(times) if max(times) >= 0 and state.now < max(times) + raft.TIMEOUT_MAX else None
 
 
@@ -195,11 +197,11 @@ def draw_raft_flights(state: State, plan: Plan) -> Iterator[Flight]:
     """Yield small dots for the entries and votes that have just crossed the links."""
     group = _find_shown_group(state, plan)
     sends = [(trip.t, key) for key, trip in state.trips.items() if trip.kind == "send"]
-    for m in group.flown if group else ():
+    for m in group.recent_messages if group else ():
         is_vote = m.what in ("vote", "voted")
         if (
             (is_vote or m.entries)
-            and m.comes >= 0
+            and m.arrives_at >= 0
             and state.now - m.t < RECENTLY
             and {m.a, m.b} <= plan.replicas.keys()
         ):

@@ -229,7 +229,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     stream: str = ""  # the stream that it went to
     seq: int = 0
     is_core: bool = False  # it is counted on a subject
-    takers: list[str] = []  # the subscriptions that got it without its id
+    untraced_receivers: list[str] = []  # the subscriptions that got it without its id
     answers: str = ""  # the id of the request to which it replies
 
 
@@ -334,7 +334,9 @@ class State(ViewState, kw_only=True):
 
     clients: dict[str, Client] = {}
     channels: dict[str, Channel] = {}  # by "stream/NAME" or "subject/NAME"
-    away: dict[str, list[str]] = {}  # client -> its patterns when it left, except those of queue groups
+    departed_patterns: dict[
+        str, list[str]
+    ] = {}  # client -> its patterns when it left, except those of queue groups
     retired: dict[str, bool] = {}  # subjects that have lost their channel to newer ones
     messages: dict[str, Message] = {}
     requests: dict[str, str] = {}  # reply subject -> the request's id

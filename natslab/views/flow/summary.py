@@ -301,7 +301,7 @@ def _describe_blocked(state: State, options: Options, group: raft.Group) -> tupl
         short_name(group.stream),
         f"{spell_number(group.quorum)} of its {spell_number(len(group.peers))}",
     )
-    if not any(side.enough for side in find_partitions(state.raft, group)):
+    if not any(side.has_quorum for side in find_partitions(state.raft, group)):
         return (
             f"{name} has no majority, so it can store no {options.noun}.",
             f"It needs {needed} servers to reach each other.",
@@ -313,7 +313,7 @@ def _describe_blocked(state: State, options: Options, group: raft.Group) -> tupl
         cause = f"The leader {group.leader} is cut off."
     note = "The servers usually elect a new leader in 3 to 11 s."  # as `%natslab kill` prints it
     if election := raft.open_election(group):
-        note = f"{election.who} has asked for votes. {name} needs {needed} servers to agree."
+        note = f"{election.candidate} has asked for votes. {name} needs {needed} servers to agree."
     return f"{cause} No {options.noun} is stored until there is a new leader.", note
 
 

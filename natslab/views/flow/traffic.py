@@ -187,7 +187,7 @@ def _send_to_subject(state: State, message: Message) -> str:
         _send(state, message, key)
         state.channels[key].senders[message.client].shared += bool(message.stream)
         account = client_account(state, message.client)
-        for name, patterns in state.away.items():
+        for name, patterns in state.departed_patterns.items():
             client = state.clients.get(name)
             if client and any(has_interest(state, name, each, account, message.subject) for each in patterns):
                 client.missed, client.miss = client.missed + 1, f"send/{message.id}"
@@ -250,11 +250,13 @@ def _match_untraced(state: State, event: Recv) -> Message | None:
         return (account, event.subject) in find_arrivals(state, message.client, message.subject)
 
     candidates = [
-        m for m in state.list_recent() if m.t >= since and taker not in m.takers and can_be_source(m)
+        m
+        for m in state.list_recent()
+        if m.t >= since and taker not in m.untraced_receivers and can_be_source(m)
     ]
     if len({(m.client, m.subject) for m in candidates}) != 1:
         return None
-    candidates[0].takers.append(taker)
+    candidates[0].untraced_receivers.append(taker)
     return candidates[0]
 
 

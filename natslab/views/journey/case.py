@@ -69,7 +69,7 @@ class Case:
     losses: list[Loss] = field(default_factory=list)
     copies: int = 0  # copies delivered or stored
     traced: bool = True
-    told: str = ""  # what the publisher saw, e.g. "received no error"
+    publisher_outcome: str = ""  # what the publisher saw, e.g. "received no error"
     gap: str = ""  # why the path is not known to its end
 
     @property

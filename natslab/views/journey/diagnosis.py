@@ -43,7 +43,7 @@ def _diagnose_untraced(state: State, publish: Untraced) -> Case:
     elif ack is not None:
         column.findings["permission"] = Finding("cleared", "publish allowed", "a stream replied")
         column.findings["interest"] = Finding("cleared", "matches stream", ack.stream)
-        case.told = "received a reply from the stream"
+        case.publisher_outcome = "received a reply from the stream"
         _record_store(case, column, ack.stream, ack.error, "duplicate" if ack.duplicate else "stored it")
     else:
         case.gap = "it was not traced"
@@ -72,8 +72,8 @@ def _diagnose_traced(state: State, message: Message) -> Case:
         case.gap = case.gap or "its trace is not complete yet"
     if not case.gap and not message.error and not message.lost:
         _explain_absent(state, case, message)
-    if case.losses and not case.told and not message.reply and not state.is_attached:
-        case.told = "received no error"
+    if case.losses and not case.publisher_outcome and not message.reply and not state.is_attached:
+        case.publisher_outcome = "received no error"
     case.columns = [c for root in case.columns if not root.parent for c in _order_columns(case, root)]
     return case
 
@@ -149,14 +149,14 @@ def _permission_advice(state: State, client: str, refusal: str) -> str:
 def _blame_refusal(state: State, case: Case, column: Column, sender: str, error: str) -> None:
     """Add a permission loss to `case` for a publish that the server rejected on arrival.
 
-    On the first server, also set `case.told`: the publisher got the error in its callback.
+    On the first server, also set `case.publisher_outcome`: the publisher got the error in its callback.
     """
     denied = "permission" in error.lower()
     reason = f"{short_name(sender)} is not allowed to publish it" if denied else "the server rejected it"
     advice = _permission_advice(state, sender, error) if denied else "Check the server's log."
     case.add_loss(Loss(column.server, "permission", reason, error, advice, True), "rejected", case.subject)
     if not column.parent:
-        case.told = "was notified, but only through its error callback"
+        case.publisher_outcome = "was notified, but only through its error callback"
 
 
 def _blame_withheld(case: Case, column: Column, hop: Hop) -> None:
@@ -224,7 +224,7 @@ def _explain_absent(state: State, case: Case, message: Message) -> None:
             )
             loss = Loss(end.server, "account", f"{name} is in another account", evidence, advice)
             finding = "does not enter", v.account
-        elif step and v.there and not v.matched and matches(v.sub.subject, case.subject):
+        elif step and v.existed and not v.matched and matches(v.sub.subject, case.subject):
             caption = "on the old subject"
             evidence = (
                 f"The message was mapped to {message.subject}, but {name} subscribes to {v.sub.subject}."
@@ -307,8 +307,8 @@ def _blame_no_interest(state: State, case: Case, message: Message, absent: list[
     absent = [v for v in absent if client_account(state, v.sub.client) == home]
     left = [end for end in state.left if end.n < message.n and client_account(state, end.client) == home]
     ended = [end for end in left if matches(end.subject, subject)]
-    late = [v.sub for v in absent if not v.there and matches(v.sub.subject, subject)]
-    by_subject = {v.sub.subject.lower(): v.sub for v in absent if v.there and not v.matched}
+    late = [v.sub for v in absent if not v.existed and matches(v.sub.subject, subject)]
+    by_subject = {v.sub.subject.lower(): v.sub for v in absent if v.existed and not v.matched}
     reason, evidence = "there were no subscribers", f"No subscription matched {subject}."
     advice = (
         "Core NATS does not store messages. Subscribe before publishing, or capture the subject in a stream."

@@ -54,8 +54,8 @@ def summarize(state: State, case: Case | None) -> tuple[str, str]:
         over = f" through {spell_number(len(case.columns))} servers" if case.columns[1:] else ""
         sentence = f"{subject} {reached}{over}."
         notes += ["No server reported a loss."] if case.traced else []
-    if case.told and not case.dry:
-        notes.append(f"The publisher {case.told}.")
+    if case.publisher_outcome and not case.dry:
+        notes.append(f"The publisher {case.publisher_outcome}.")
     if not case.traced:
         notes.append("Messages captured by a stream or sent by another user are not traced.")
     return shorten(sentence, 850, "t16 w5"), join_note(notes)

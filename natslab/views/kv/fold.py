@@ -135,20 +135,22 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     bucket.gone = math.inf
     headers = _lowercase_headers(event)
     if event.count > 1:
-        if event.seq > bucket.singly:
-            bucket.counted += event.count - sum(event.seq - event.count < rev for rev in bucket.where)
-        bucket.rush = max(bucket.rush, event.seq)
+        if event.seq > bucket.last_tracked:
+            bucket.counted += event.count - sum(
+                event.seq - event.count < rev for rev in bucket.key_by_revision
+            )
+        bucket.last_counted = max(bucket.last_counted, event.seq)
         bucket.rev = max(bucket.rev, event.seq)
         state.last = bucket.name
         return
     if not event.client:
-        bucket.singly = max(bucket.singly, event.seq)
+        bucket.last_tracked = max(bucket.last_tracked, event.seq)
     name = key_of(event.subject)
     if not _is_key_shown(state, bucket, name):
         bucket.rev = max(bucket.rev, event.seq)
         return
-    if event.seq in bucket.where:
-        existing = bucket.keys[bucket.where[event.seq]]
+    if event.seq in bucket.key_by_revision:
+        existing = bucket.keys[bucket.key_by_revision[event.seq]]
         entry = next(e for e in existing.entries if e.rev == event.seq)
         if not entry.client and event.client:
             entry.client = event.client
@@ -174,7 +176,7 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
         ttl=max(0.0, parse_ttl(headers.get("nats-ttl", ""))),
         expected=_parse_int(headers.get("nats-expected-last-subject-sequence", "")),
     )
-    if event.seq <= bucket.rush:
+    if event.seq <= bucket.last_counted:
         # the stream reader reported it individually after all
         bucket.counted = max(0, bucket.counted - 1)
     if event.seq < bucket.first:
@@ -186,7 +188,7 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
         i -= 1
     key.entries.insert(i, entry)
     key.written += 1
-    bucket.where[entry.rev] = name
+    bucket.key_by_revision[entry.rev] = name
     bucket.rev = max(bucket.rev, entry.rev)
     if newest:
         bucket.last, state.last = name, bucket.name
@@ -200,7 +202,7 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
             bucket,
             Try(0, name, entry.expected, rev=entry.rev, client=event.client, value=entry.value, t=event.t),
         )
-    if len(bucket.where) > MAX_ENTRIES:
+    if len(bucket.key_by_revision) > MAX_ENTRIES:
         _evict_oldest(bucket)
 
 
@@ -222,7 +224,7 @@ def _remove_before(key: Key, rev: int, reason: str, t: float) -> None:
 def _enforce_history(bucket: Bucket, key: Key, t: float) -> None:
     """Mark a key's revisions beyond the bucket's history as removed, reducing `key.earlier` first.
 
-    Delete all but the newest MAX_REMOVED removed ones from `key.entries` and `bucket.where`.
+    Delete all but the newest MAX_REMOVED removed ones from `key.entries` and `bucket.key_by_revision`.
     """
     if bucket.history:
         excess = key.kept - bucket.history
@@ -239,7 +241,7 @@ def _enforce_history(bucket: Bucket, key: Key, t: float) -> None:
         old = {e.rev for e in gone[:-MAX_REMOVED]}
         key.entries = [e for e in key.entries if e.rev not in old]
         for rev in old:
-            del bucket.where[rev]
+            del bucket.key_by_revision[rev]
 
 
 def _evict_oldest(bucket: Bucket) -> None:
@@ -252,14 +254,14 @@ def _evict_oldest(bucket: Bucket) -> None:
     entries = {e.rev: e for key in bucket.keys.values() for e in key.entries}
     order = sorted(entries, key=lambda rev: (entries[rev].kept, rev))
     old = set(order[: len(order) - goal])
-    for name in {bucket.where[rev] for rev in old}:
+    for name in {bucket.key_by_revision[rev] for rev in old}:
         key = bucket.keys[name]
         key.earlier += sum(e.kept for e in key.entries if e.rev in old)
         key.entries = [e for e in key.entries if e.rev not in old]
         if not key.entries:
             del bucket.keys[name]
     for rev in old:
-        del bucket.where[rev]
+        del bucket.key_by_revision[rev]
 
 
 def _record_attempt(bucket: Bucket, attempt: Try) -> None:
@@ -267,9 +269,9 @@ def _record_attempt(bucket: Bucket, attempt: Try) -> None:
 
     Only the newest MAX_TRIES are kept.
     """
-    bucket.asked += 1
+    bucket.attempt_count += 1
     bucket.refused += not attempt.ok
-    attempt.n = bucket.asked
+    attempt.n = bucket.attempt_count
     bucket.tries = [*bucket.tries[1 - MAX_TRIES :], attempt]
 
 
@@ -308,11 +310,13 @@ def _handle_drop(bucket: Bucket, event: Drop) -> None:
     """Mark the revisions in a Drop event's range as removed, with its reason; forget older removed ones."""
     last = max(event.last, event.seq)
     span = range(event.seq, last + 1)
-    revs = [r for r in bucket.where if r in span] if len(span) > len(bucket.where) else span
+    revs = (
+        [r for r in bucket.key_by_revision if r in span] if len(span) > len(bucket.key_by_revision) else span
+    )
     reason = REASONS.get(event.why, "gone")
     touched = set()
     for rev in revs:
-        name = bucket.where.get(rev)
+        name = bucket.key_by_revision.get(rev)
         if name is None:
             continue
         touched.add(name)
@@ -344,7 +348,7 @@ def _apply_stream_report(state: State, report: StreamReport, t: float, place: st
     bucket.place, bucket.history = place, max(0, config.max_msgs_per_subject)
     bucket.ttl, bucket.marker = config.max_age / 1e9, config.subject_delete_marker_ttl / 1e9
     bucket.ttls, bucket.mirror = config.allow_msg_ttl, config.mirror.name if config.mirror else ""
-    bucket.told, bucket.messages = counts.num_subjects, counts.messages
+    bucket.reported_keys, bucket.messages = counts.num_subjects, counts.messages
     bucket.rev, bucket.first = max(bucket.rev, counts.last_seq), max(bucket.first, counts.first_seq)
     state.last = state.last or bucket.name
     for key in bucket.keys.values():
@@ -389,7 +393,7 @@ def _ensure_watcher(state: State, bucket: Bucket, name: str, t: float) -> Watche
     watcher = bucket.watchers.get(name)
     if watcher is None:
         bucket.watched += 1
-        watcher = bucket.watchers[name] = Watcher(consumer=name, no=bucket.watched, came=t)
+        watcher = bucket.watchers[name] = Watcher(consumer=name, no=bucket.watched, created_at=t)
         if len(bucket.watchers) > MAX_WATCHERS:
             oldest = min(bucket.watchers.values(), key=lambda w: (w.gone, w.no))
             del bucket.watchers[oldest.consumer]

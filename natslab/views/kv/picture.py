@@ -61,7 +61,11 @@ def draw(state: State) -> Scene:
         scene.flights += section.flights
         y = section.bottom + 18
     for bucket in others:
-        text = "deleted" if bucket.gone < math.inf else pluralize(max(len(bucket.keys), bucket.told), "key")
+        text = (
+            "deleted"
+            if bucket.gone < math.inf
+            else pluralize(max(len(bucket.keys), bucket.reported_keys), "key")
+        )
         runs = [(short_name(bucket.name, 40), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
         scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
         y += 24
@@ -159,7 +163,7 @@ class _Section:
         """Draw the bucket's name and retention settings, with its key count and revision on the right."""
         bucket = self.bucket
         gone = bucket.gone < math.inf
-        pen, keys = Pen(f"bucket/{bucket.name}"), max(len(bucket.keys), bucket.told)
+        pen, keys = Pen(f"bucket/{bucket.name}"), max(len(bucket.keys), bucket.reported_keys)
         counts = f"{pluralize(keys, 'key')} · revision {format_int(bucket.rev)}"
         text = f"\u2002{'deleted' if gone else format_settings(bucket)}"
         max_width = self.plan.at.end - NAMES - text_width(counts, "t12") - 24

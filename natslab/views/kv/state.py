@@ -79,7 +79,7 @@ class Try(msgspec.Struct, omit_defaults=True):
 
 
 class Watcher(msgspec.Struct, omit_defaults=True):
-    """A KV watcher's consumer; `came` and `gone` are tape times, `gone` infinite while it is active."""
+    """A KV watcher's consumer; `created_at` and `gone` are tape times, `gone` infinite while it is active."""
 
     consumer: str
     no: int  # serial number within the bucket
@@ -89,7 +89,7 @@ class Watcher(msgspec.Struct, omit_defaults=True):
     rev: int = 0  # the last revision delivered
     told: int = 0  # number of revisions delivered
     done: int = -1  # the revision at which it had all initial values; -1 = not yet
-    came: float = 0.0
+    created_at: float = 0.0
     gone: float = math.inf
     is_connected: bool = False  # whether `client` has received a revision and is still connected
 
@@ -106,17 +106,17 @@ class Bucket(msgspec.Struct, omit_defaults=True):
     ttls: bool = False  # per-key TTLs are allowed
     rev: int = 0  # the newest revision
     first: int = 0  # the oldest revision that the server holds
-    told: int = 0  # keys, as the server counts them
+    reported_keys: int = 0  # keys, as the server counts them
     messages: int = 0  # revisions, as the server counts them
     counted: int = 0  # revisions that arrived too fast to be tracked individually
-    rush: int = 0  # the newest of those revisions
-    singly: int = 0  # the newest revision that the stream reader reported individually
+    last_counted: int = 0  # the newest of those revisions
+    last_tracked: int = 0  # the newest revision that the stream reader reported individually
     tries: list[Try] = []
-    asked: int = 0
+    attempt_count: int = 0
     refused: int = 0
     watchers: dict[str, Watcher] = {}
     watched: int = 0  # watchers ever created
-    where: dict[int, str] = {}  # revision -> key, for all tracked entries
+    key_by_revision: dict[int, str] = {}  # revision -> key, for all tracked entries
     last: str = ""  # the key with the latest activity
     mirror: str = ""  # the stream that it mirrors
     gone: float = math.inf

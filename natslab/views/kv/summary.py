@@ -92,7 +92,7 @@ def _headline(bucket: Bucket) -> str:
     """Return the headline for a bucket: its deletion, a refused write, or its last changed key."""
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
-        keys = pluralize(max(len(bucket.keys), bucket.told), "key")
+        keys = pluralize(max(len(bucket.keys), bucket.reported_keys), "key")
         return f"{name} was deleted, along with its {keys}." if bucket.keys else f"{name} was deleted."
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)
@@ -100,7 +100,8 @@ def _headline(bucket: Bucket) -> str:
         return _describe_refusal(bucket, attempt)
     if key is None or not key.entries:
         if bucket.messages:
-            return f"{name} has {pluralize(bucket.told, 'key')}, written before the lab started observing it."
+            keys = pluralize(bucket.reported_keys, "key")
+            return f"{name} has {keys}, written before the lab started observing it."
         return f"Bucket {name} has no keys."
     entry = key.entries[-1]
     key_name, kept = short_name(key.name), format_kept(bucket, key)
@@ -293,7 +294,7 @@ def table(state: State) -> Table:
     sections, others = split_buckets(state)
     for bucket in sections:
         status = "deleted" if bucket.gone < math.inf else format_settings(bucket)
-        counts = [pluralize(max(len(bucket.keys), bucket.told), "key")]
+        counts = [pluralize(max(len(bucket.keys), bucket.reported_keys), "key")]
         active = [w for w in bucket.watchers.values() if w.gone == math.inf]
         if active:
             counts.append(pluralize(len(active), "watcher"))
@@ -359,6 +360,6 @@ def table(state: State) -> Table:
             )
     for bucket in others:
         status = "deleted" if bucket.gone < math.inf else format_settings(bucket)
-        keys = pluralize(max(len(bucket.keys), bucket.told), "key")
+        keys = pluralize(max(len(bucket.keys), bucket.reported_keys), "key")
         add_row(f"bucket/{bucket.name}", bucket.name, format_int(bucket.rev), "bucket", keys, status, "")
     return result

@@ -71,10 +71,10 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
 def format_unsourced(stream: Stream) -> str:
     """Return text that counts a stream's directly published and untracked messages; "" if none."""
     parts = []
-    if stream.own:
-        parts.append(f"{pluralize(stream.own, 'message')} published directly")
-    if stream.rushed:
-        parts.append(f"{pluralize(stream.rushed, 'message')} arrived too quickly to show")
+    if stream.published_directly:
+        parts.append(f"{pluralize(stream.published_directly, 'message')} published directly")
+    if stream.untracked:
+        parts.append(f"{pluralize(stream.untracked, 'message')} arrived too quickly to show")
     return ", ".join(parts)
 
 

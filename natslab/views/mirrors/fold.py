@@ -110,22 +110,22 @@ def _handle_store(state: State, event: Store) -> None:
         stream.last = event.seq
         stream.first = stream.first or event.seq - event.count + 1
     if event.count == 1:
-        stream.singly = max(stream.singly, event.seq)
+        stream.last_tracked = max(stream.last_tracked, event.seq)
     if event.subject and event.count == 1:
         stream.recent[event.seq] = event.subject
         if len(stream.recent) > MAX_RECENT:
             del stream.recent[min(stream.recent)]
     header = next((v for k, v in event.headers if k.lower() == "nats-stream-source"), "")
-    if header and not stream.known:
+    if header and not stream.is_reported:
         stream.early = [*stream.early[1 - MAX_RECENT :], (header, event.seq, event.t)]
     elif header:
         _record_sourced(stream, header, event.seq, event.t)
     elif stream.mirror:
         stream.links[0].moved = max(stream.links[0].moved, event.t)
     elif not event.client and event.count > 1:
-        stream.rushed += event.count
+        stream.untracked += event.count
     elif not event.client:
-        stream.own += 1
+        stream.published_directly += 1
 
 
 def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> None:
@@ -188,7 +188,7 @@ def _apply_stream_report(state: State, report: StreamReport, t: float, place: st
     if stream is None:
         return
     if report.gone:
-        stream.gone, stream.known, stream.links, stream.messages = t, False, [], 0
+        stream.gone, stream.is_reported, stream.links, stream.messages = t, False, [], 0
         if not any(li.origin == name for s in state.streams.values() for li in s.links):
             del state.streams[name]
         return
@@ -200,7 +200,7 @@ def _apply_stream_report(state: State, report: StreamReport, t: float, place: st
     if "@" in name:
         _resolve_origins(state)
     old_last = stream.last
-    stream.known, stream.place = True, place
+    stream.is_reported, stream.place = True, place
     stream.subjects = report.config.subjects or []
     stream.first, stream.messages = report.state.first_seq, report.state.messages
     newer = stream.last - report.state.last_seq
@@ -234,7 +234,7 @@ def _update_links(state: State, stream: Stream, report: StreamReport, t: float) 
         link.index = index
         for each in filter(None, (report.mirror, *(report.sources or ()))):
             if _same_link(_to_link(stream, each, is_mirror=fresh.mirror), fresh):
-                link.lag, link.told = each.lag, t
+                link.lag, link.reported_at = each.lag, t
                 link.error = sanitize_text(str((each.error or {}).get("description", "")))[:120]
                 break
         links.append(link)

@@ -15,7 +15,7 @@ def dot(state: State) -> str:
     graph = Graph("mirrors")
     links = list(iter_links(state))
     for name in sorted({n for li in links for n in (li.copy, li.origin)}):
-        graph.node(name, name, **{} if stream_of(state, name).known else {"style": "dashed"})
+        graph.node(name, name, **{} if stream_of(state, name).is_reported else {"style": "dashed"})
     for link in links:
         text = ", ".join(w for w in (format_status(state, link), format_filters(link)) if w)
         style = "dashed" if link.cut < math.inf else "solid" if link.mirror else "bold"

@@ -117,7 +117,7 @@ def _build_controls(state: State) -> list[Action]:
     """Return buttons to publish to, delete from and purge the first local origin; [] if none exists."""
     link = next((li for li in iter_links(state) if li.cut == math.inf and not li.external), None)
     origin = stream_of(state, link.origin) if link else None
-    if origin is None or not origin.known:
+    if origin is None or not origin.is_reported:
         return []
     actions = []
     subject = next((s for s in origin.subjects if s), "").replace("*", "new").replace(">", "new")
@@ -209,7 +209,7 @@ class _Block:
         An origin that does not exist gets a placeholder instead of the messages.
         """
         dims, origin, y, key = self.dims, self.origin, self.top, f"origin/{self.block.origin}"
-        exists = origin.known or bool(origin.last)
+        exists = origin.is_reported or bool(origin.last)
         pen, size = Pen(key), _name_size(origin.name, dims.name)
         ink = f"{size} w6" if exists and origin.gone == math.inf else f"{size} ink3"
         pen.label("name", NAMES, y - 1, fit(origin.name, dims.name, f"{size} w6"), ink)

@@ -29,7 +29,7 @@ class Link(msgspec.Struct, omit_defaults=True):
     lag: int = 0  # messages not copied yet, as the server reports
     peak: int = 0  # the highest lag seen
     error: str = ""  # the server's error description
-    told: float = 0.0  # tape time of the server's last report on it
+    reported_at: float = 0.0  # tape time of the server's last report on it
     moved: float = -math.inf  # tape time of the last copied message
     reached: int = 0  # last origin sequence copied, from the messages' source headers
     carried: int = 0  # number of messages seen being copied
@@ -57,16 +57,16 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     name: str
     place: str = ""  # the reporting server: its leader
-    known: bool = False  # a server has reported it
+    is_reported: bool = False  # a server has reported it
     subjects: list[str] = []
     first: int = 0
     last: int = 0
     messages: int = 0
     missing: dict[int, str] = {}  # removed sequence -> reason
     recent: dict[int, str] = {}  # subjects of the newest messages
-    singly: int = 0  # the newest sequence that was reported individually
-    own: int = 0  # messages published directly, not copied
-    rushed: int = 0  # messages that arrived too fast to be tracked individually
+    last_tracked: int = 0  # the newest sequence that was reported individually
+    published_directly: int = 0  # messages published directly, not copied
+    untracked: int = 0  # messages that arrived too fast to be tracked individually
     links: list[Link] = []  # its mirror or its sources
     early: list[tuple[str, int, float]] = []  # seen before its config: (source header, sequence, time)
     gone: float = math.inf
@@ -160,13 +160,13 @@ def origin_of(state: State, link: Link) -> Stream | None:
 def can_compute_lag(state: State, link: Link) -> bool:
     """Return whether `behind` can derive the lag from both streams' contents instead of the report."""
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
-    if link.cut < math.inf or origin is None or copy is None or not origin.known or link.patterns:
+    if link.cut < math.inf or origin is None or copy is None or not origin.is_reported or link.patterns:
         return False
     if link.mirror:
         return True
     if not link.reached:  # it has copied nothing, if the other sources account for every message
         return copy.last in (0, sum(other.carried for other in copy.links if other.origin != link.origin))
-    return copy.singly == copy.last
+    return copy.last_tracked == copy.last
 
 
 def behind(state: State, link: Link) -> int:
@@ -235,7 +235,11 @@ def reached(state: State, link: Link) -> int:
     if origin is None:
         return link.reached
     if unreachable_reason(state, link) and not can_compute_lag(state, link):
-        only_input = copy is not None and not copy.own and sum(li.cut == math.inf for li in copy.links) == 1
+        only_input = (
+            copy is not None
+            and not copy.published_directly
+            and sum(li.cut == math.inf for li in copy.links) == 1
+        )
         return max(link.reached, min(origin.last, copy.last) if only_input and copy is not None else 0)
     return max(link.reached, origin.last - behind(state, link))
 
@@ -247,7 +251,7 @@ def spared(state: State, link: Link) -> int:
     `link.pairs` count.
     """
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
-    if origin is None or copy is None or not origin.known or link.cut < math.inf:
+    if origin is None or copy is None or not origin.is_reported or link.cut < math.inf:
         return 0
     if link.mirror and not link.patterns:
         early = max(0, copy.last - origin.last)  # the origin's report is older than the copy's
@@ -280,7 +284,7 @@ def find_loops(state: State) -> set[tuple[str, str]]:
 def is_ahead(state: State, link: Link) -> bool:
     """Return whether a mirror skips new messages because its recreated origin is below its sequence."""
     origin = origin_of(state, link)
-    return origin is not None and origin.known and origin.last < link.skips
+    return origin is not None and origin.is_reported and origin.last < link.skips
 
 
 def link_problem(state: State, link: Link) -> str:
@@ -297,7 +301,7 @@ def link_problem(state: State, link: Link) -> str:
         return "the origin was recreated"
     if link.error:
         return link.error
-    if not origin.known and not link.external and link.told and state.now - link.told > 1:
+    if not origin.is_reported and not link.external and link.reported_at and state.now - link.reported_at > 1:
         return "the origin is missing"
     return unreachable_reason(state, link)
 

@@ -46,7 +46,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
         return describe_outage(state), "Mirrors and sources appear here once a server is running."
     if state.of:
         return f"No mirror or source involves {short_name(state.of[0], 30)}.", ""
-    names = [s.name for s in state.streams.values() if s.known]
+    names = [s.name for s in state.streams.values() if s.is_reported]
     if not names:
         return (
             "There are no streams yet, so there is nothing to copy.",
@@ -238,7 +238,7 @@ def table(state: State) -> Table:
     shown, hidden = build_blocks(state)
     for block in shown:
         origin = stream_of(state, block.origin)
-        status = "" if origin.known else "deleted" if origin.gone < math.inf else "not found"
+        status = "" if origin.is_reported else "deleted" if origin.gone < math.inf else "not found"
         add_row(
             f"origin/{block.origin}",
             block.origin,

@@ -184,32 +184,32 @@ def _on_sub(state: State, event: Sub) -> None:
         before = len(group.lanes)
         lane = _ensure_lane(group.lanes, event.client, event.subject)
         if len(group.lanes) > before:
-            lane.came = group.seen
+            lane.joined_after = group.seen
             _evict_lane(group)
     else:
         return
     if group is not None or overlaps_group(state, event.client, [event.subject]):
         begin_round(state)
         state.change.record("joined" if group else "subscribed", lane.label, event.t)
-    lane.past += sum(lane.served.pop(sid) for sid in list(lane.served) if sid not in lane.subs)
+    lane.closed_count += sum(lane.served.pop(sid) for sid in list(lane.served) if sid not in lane.subs)
     lane.subs[event.sid] = event.subject
     if event.subject not in lane.patterns:
         lane.patterns = [*lane.patterns[-9:], event.subject]
     if lane.gone or lane.opened == 0:
         lane.opened, lane.closed = event.t, math.inf
-    lane.gone, lane.is_external = "", event.source == "monitor" or event.client in state.strangers
-    if group is not None and not group.apart:
+    lane.gone, lane.is_external = "", event.source == "monitor" or event.client in state.external_clients
+    if group is not None and not group.spans_leafnodes:
         clusters = member_clusters(state, group)
-        group.apart = len(clusters) > 1 and any(home in state.clusters for home in clusters)
-        if group.apart:
+        group.spans_leafnodes = len(clusters) > 1 and any(home in state.clusters for home in clusters)
+        if group.spans_leafnodes:
             _reset_expected(group)
-    if group is not None and (lane.is_external or group.mixed):
+    if group is not None and (lane.is_external or group.had_external_member):
         _mark_mixed(group)
 
 
 def _mark_mixed(group: Group) -> None:
     """Flag a group as having an external member, and reset its now unknown expected shares."""
-    group.mixed = True
+    group.had_external_member = True
     _reset_expected(group)
 
 
@@ -258,9 +258,9 @@ def _on_conn(state: State, event: Conn) -> None:
     if event.place and (event.client in state.places or len(state.places) < MAX_PLACES):
         state.places[event.client] = event.place
     if event.state != "open":
-        state.strangers.pop(event.client, None)
-    elif not event.no and len(state.strangers) < MAX_CLIENTS:
-        state.strangers[event.client] = True
+        state.external_clients.pop(event.client, None)
+    elif not event.no and len(state.external_clients) < MAX_CLIENTS:
+        state.external_clients[event.client] = True
     for group, lane in iter_lanes(state):
         if lane.client != event.client:
             continue
@@ -280,13 +280,13 @@ def _on_conn(state: State, event: Conn) -> None:
 def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: float) -> None:
     """Mark a lane as gone for `reason` at time `t`, and its in-flight messages as lost.
 
-    For a group member, also set `lane.went` to the group's message count.
+    For a group member, also set `lane.left_after` to the group's message count.
     """
     lane.gone, lane.closed = reason, t
     if group is not None or lane.count:
         state.change.record("left", lane.label, t)
     if group is not None:
-        lane.went = group.seen
+        lane.left_after = group.seen
     for brick in lane.bricks:
         if brick.state == "way":
             _mark_lost(lane, brick)
@@ -308,7 +308,7 @@ def _on_pub(state: State, event: Pub) -> None:
     """
     if _is_internal(event.subject):
         return
-    due = {group.name: Due(n=group.issued, among=among) for group, among in _issue(state, event, 1)}
+    due = {group.name: Due(n=group.issued, candidates=among) for group, among in _issue(state, event, 1)}
     if due:
         if state.change.kind == "left" or event.t - state.change.t > PAUSE:
             begin_round(state)
@@ -329,7 +329,7 @@ def _issue(state: State, event: Pub | Many, count: int) -> list[tuple[Group, lis
         if among := _candidates(state, group, event.client, event.subject):
             group.issued += count
             reached.append((group, among))
-    served, account = {group.queue for group, _ in reached}, state.tenants.get(event.client, "")
+    served, account = {group.queue for group, _ in reached}, state.client_accounts.get(event.client, "")
     for group in groups:
         if group.queue not in served and group.account == account and is_for_group(group, event.subject):
             group.missed += count
@@ -427,12 +427,12 @@ def _on_hop(state: State, event: Hop) -> None:
     lanes = [lane for lane in group.lanes.values() if lane.client == client]
     if not lanes:
         lane = _ensure_lane(group.lanes, client, event.sub)
-        lane.is_external, lane.opened, lane.came = True, event.t, max(0, group.seen - 1)
+        lane.is_external, lane.opened, lane.joined_after = True, event.t, max(0, group.seen - 1)
         lane.patterns = [event.sub or event.subject]
         lanes = [lane]
         _mark_mixed(group)
     due = message.due.get(group.name)
-    if any((due and due.to == lane.label) or event.t <= lane.batch_t for lane in lanes):
+    if any((due and due.to == lane.label) or event.t <= lane.batch_at for lane in lanes):
         return
     # A trace cannot distinguish one client's identical subscriptions; only its Recv event can.
     lanes = [lane for lane in lanes if event.sub in lane.patterns] or lanes
@@ -482,26 +482,26 @@ def _record_delivery(
     if due is not None and due.to == lane.label:
         return  # already counted; its brick was evicted
     if due is None:
-        due = Due(n=0, among=_candidates(state, group, lane.client, subject))
+        due = Due(n=0, candidates=_candidates(state, group, lane.client, subject))
         if message is not None:
             cancel_namesake(state, message, group)
             group.issued += 1
             due.n = group.issued
             state.twice += len(message.due) == 1
             message.due[group.name] = due
-    among = due.among if lane.label in due.among else [*due.among, lane.label]
-    due.to, due.among = lane.label, []
+    among = due.candidates if lane.label in due.candidates else [*due.candidates, lane.label]
+    due.to, due.candidates = lane.label, []
     # The server prefers members in the publisher's cluster, so the draw was within one cluster.
     cluster = cluster_of(state, lane.client)
     among = [n for n in among if n not in group.lanes or cluster_of(state, group.lanes[n].client) == cluster]
     for name, weight in Counter(among).items():
-        if name in group.lanes and not group.mixed and not group.apart:
+        if name in group.lanes and not group.had_external_member and not group.spans_leafnodes:
             p = weight / len(among)
             group.lanes[name].mean += p
             group.lanes[name].var += p * (1 - p)
     group.last = max(group.last, t)
     if lane.is_external:
-        lane.told += 1
+        lane.traced_count += 1
         _recount_external(group, lane)
     else:
         group.total += 1
@@ -563,9 +563,9 @@ def _on_many(state: State, event: Many) -> None:
         lane = _find_lane(target.lanes, event.client, event.sid) if target else None
         if target and lane:
             new = event.count - _absorb_in_flight(state, target, event)
-            if not target.mixed and not target.apart:
+            if not target.had_external_member and not target.spans_leafnodes:
                 _add_expected(state, target, lane, replace(event, count=new))
-            lane.batch_t = event.t
+            lane.batch_at = event.t
             lane.count += event.count
             lane.bulk += event.count
             target.total += event.count
@@ -588,7 +588,7 @@ def _add_expected(state: State, group: Group, lane: Lane, event: Many) -> None:
     def opened(member: Lane) -> float:
         """Return when a member joined, or 0 if it was there before the group's first message."""
         # The window may start before the first message; a member present by then saw all of them.
-        return member.opened if member.came else 0.0
+        return member.opened if member.joined_after else 0.0
 
     begin, end = max(event.since, opened(lane)), min(event.t, lane.closed)
     if begin >= end:
@@ -638,8 +638,8 @@ def _recount_external(group: Group | None, lane: Lane) -> None:
 
     Set its `bulk` to the untraced part, and adjust the group's `total` and `bulk` if `group` is given.
     """
-    count = max(lane.told, lane.past + sum(lane.served.values()), lane.count)
-    bulk = count - lane.told
+    count = max(lane.traced_count, lane.closed_count + sum(lane.served.values()), lane.count)
+    bulk = count - lane.traced_count
     if group is not None:
         group.total += count - lane.count
         group.bulk += bulk - lane.bulk

@@ -39,7 +39,7 @@ def _open_patterns(lane: Lane) -> list[str]:
 
 def join_group(state: State, client: str, queue: str, pattern: str) -> Group:
     """Return the group of a new subscription, creating it or merging the groups that it bridges."""
-    account = state.tenants.get(client, "")
+    account = state.client_accounts.get(client, "")
     rivals, former = [], []
     for group in state.groups.values():
         if group.queue != queue:
@@ -88,7 +88,7 @@ def _add_group(state: State, client: str, queue: str, pattern: str) -> Group:
     name = qualify_name(state, queue, client)
     if name in state.groups:
         name = _unused_name(f"{name} ({pattern})", state.groups)
-    group = state.groups[name] = Group(name, state.tenants.get(client, ""), queue=queue)
+    group = state.groups[name] = Group(name, state.client_accounts.get(client, ""), queue=queue)
     return group
 
 
@@ -99,7 +99,7 @@ def find_group(state: State, client: str, queue: str, subject: str) -> Group | N
         if client in group.lanes and subject in group.lanes[client].subs.values():
             return group
     own = [(group, lane) for group in groups for lane in group.lanes.values() if lane.client == client]
-    account = state.tenants.get(client, "")
+    account = state.client_accounts.get(client, "")
     candidates = itertools.chain(
         (group for group, lane in own if competes(subject, lane.subs.values())),
         (group for group, lane in own if competes(subject, lane.patterns)),
@@ -163,10 +163,14 @@ def _split_off(state: State, group: Group, lanes: list[Lane]) -> None:
     other.lanes = {lane.label: group.lanes.pop(lane.label) for lane in lanes}
     other.issued = other.total = sum(lane.count for lane in lanes)
     other.bulk = sum(lane.bulk for lane in lanes)
-    other.mixed, other.apart, other.last = group.mixed, group.apart, group.last
+    other.had_external_member, other.spans_leafnodes, other.last = (
+        group.had_external_member,
+        group.spans_leafnodes,
+        group.last,
+    )
     for message in state.messages.values():
         due = message.due.get(group.name)
-        if due is not None and other.lanes.keys() & {due.to, *due.among}:
+        if due is not None and other.lanes.keys() & {due.to, *due.candidates}:
             message.due[other.name] = message.due.pop(group.name)
             other.issued += not due.to
     group.issued = max(0, group.issued - other.issued)
@@ -196,13 +200,13 @@ def _merge(state: State, group: Group, other: Group) -> None:
     for message in state.messages.values():
         if due := message.due.pop(other.name, None):
             due.to = labels.get(due.to, "")
-            due.among = [labels[label] for label in due.among if label in labels]
+            due.candidates = [labels[label] for label in due.candidates if label in labels]
             message.due[group.name] = due
     group.issued += other.issued
     group.total += other.total
     group.bulk += other.bulk
     group.missed += other.missed
-    group.mixed |= other.mixed
-    group.apart |= other.apart
+    group.had_external_member |= other.had_external_member
+    group.spans_leafnodes |= other.spans_leafnodes
     group.shrunk |= other.shrunk
     group.last = max(group.last, other.last)

@@ -303,7 +303,7 @@ class Lanes:
         )
         title += f"; its expected share is {format_share(lane)}." if lane.var > 0 else "."
         if lane.gone:
-            title += f" It {departure_verb(lane)} after message {format_int(lane.went)}."
+            title += f" It {departure_verb(lane)} after message {format_int(lane.left_after)}."
         if lane.lost:
             title += f" Lost: {format_losses(lane)}."
         pen = Pen(key)

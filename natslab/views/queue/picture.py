@@ -61,7 +61,9 @@ def _controls(state: State) -> list[Action]:
     lanes = group.lanes.values()
     patterns = [p for lane in lanes if lane.alive for p in lane.subs.values()]
     patterns = patterns or [p for lane in lanes for p in lane.patterns]
-    published = [s for p in state.publishers.values() if p.client not in state.tenants for s in p.subjects]
+    published = [
+        s for p in state.publishers.values() if p.client not in state.client_accounts for s in p.subjects
+    ]
     literal = [p for p in patterns if "*" not in p and ">" not in p]
     subjects = [s for s in (*literal, *published) if any(matches(p, s) for p in patterns)]
     name = short_name(group.name, 20) if len(state.groups) > 1 else ""

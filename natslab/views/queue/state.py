@@ -36,8 +36,9 @@ class Brick(msgspec.Struct, array_like=True):
 class Lane(msgspec.Struct, omit_defaults=True):
     """The messages that one group member or plain subscriber received.
 
-    `mean` and `var` describe its expected message count under fair random distribution. `came` and `went` are
-    the group's message count when it joined and left; `opened` and `closed` are the tape times of that.
+    `mean` and `var` describe its expected message count under fair random distribution. `joined_after` and
+    `left_after` are the group's message count when it joined and left; `opened` and `closed` are the tape
+    times of that.
     """
 
     label: str
@@ -52,17 +53,17 @@ class Lane(msgspec.Struct, omit_defaults=True):
     bricks: list[Brick] = []
     bulk: int = 0  # how many of `count` were only counted in batches
     gone: str = ""  # left: unsubscribed | closed | lost: its connection
-    came: int = 0  # number of group messages before it joined
-    went: int = 0
+    joined_after: int = 0  # number of group messages before it joined
+    left_after: int = 0
     opened: float = 0.0
     closed: float = math.inf
     is_external: bool = False  # an external client, known only through the server
-    told: int = 0  # external: messages seen in traces
+    traced_count: int = 0  # external: messages seen in traces
     served: dict[int, int] = {}  # external: sid -> messages that the server counted
-    past: int = 0  # external: the server's counts of closed subscriptions
+    closed_count: int = 0  # external: the server's counts of closed subscriptions
     slow: bool = False  # it dropped messages because its handler was too slow
     ended: list[int] = []  # sids of its last closed subscriptions, which may still be draining
-    batch_t: float = 0.0  # tape seconds of its latest batch
+    batch_at: float = 0.0  # tape seconds of its latest batch
     before: int = 0  # its `count` when the latest round began
 
     @property
@@ -86,11 +87,13 @@ class Group(msgspec.Struct, omit_defaults=True):
     total: int = 0  # messages that a member was chosen for
     bulk: int = 0
     missed: int = 0  # messages published while it had no member
-    mixed: bool = False  # had an external member: counts have two sources, so fairness is not tested
+    had_external_member: bool = (
+        False  # had an external member: counts have two sources, so fairness is not tested
+    )
     last: float = 0.0  # tape seconds of the newest arrival
     #: Some members are behind leafnodes. The server that has the message prefers its own members, and the
     #: choice among the others is uneven (measured), so fairness is not tested.
-    apart: bool = False
+    spans_leafnodes: bool = False
     queue: str = ""  # the name that its members subscribe with; `name` is unique in the view
     shrunk: bool = False  # a subscription has ended since the last publish, so it may have fallen apart
     unserved: int = 0  # messages for which the server knew no member, although a client had subscribed
@@ -148,7 +151,7 @@ class Group(msgspec.Struct, omit_defaults=True):
         present. Uses the Wilson-Hilferty approximation.
         """
         lanes = self._testable_lanes()
-        if self.mixed or self.apart or not lanes:
+        if self.had_external_member or self.spans_leafnodes or not lanes:
             return None
         dof = sum(lane.var / lane.mean for lane in lanes)
         spread = 2 / (9 * dof)
@@ -166,7 +169,7 @@ class Due(msgspec.Struct, array_like=True):
     """One message's pending delivery to one group; `n` is its number within that group."""
 
     n: int
-    among: list[str]  # candidate members, once per matching subscription
+    candidates: list[str]  # candidate members, once per matching subscription
     to: str = ""  # the member that was chosen
 
 
@@ -203,7 +206,7 @@ class State(ViewState, kw_only=True):
     messages: dict[str, Message] = {}  # the newest, by id
     newest: str = ""  # id of the newest message
     twice: int = 0
-    strangers: dict[str, bool] = {}  # open connections of external clients
+    external_clients: dict[str, bool] = {}  # open connections of external clients
     places: dict[str, str] = {}  # client -> the server that it is connected to
     clusters: dict[str, str] = {}  # server -> its cluster
     change: Change = msgspec.field(default_factory=Change)
@@ -263,7 +266,9 @@ def plain_lanes(state: State) -> dict[str, Lane]:
 
 def overlaps_group(state: State, client: str, patterns: list[str]) -> bool:
     """Return whether one of a client's `patterns` overlaps the subjects of a group in its account."""
-    groups = (group for group in state.groups.values() if group.account == state.tenants.get(client, ""))
+    groups = (
+        group for group in state.groups.values() if group.account == state.client_accounts.get(client, "")
+    )
     return any(overlaps(p, q) for group in groups for q in group_patterns(group) for p in patterns)
 
 

@@ -133,7 +133,7 @@ def _describe_group(group: Group) -> str:
         return describe_consumer(group)
     if not group.total:
         k = len(group.alive)
-        if group.issued or group.mixed:
+        if group.issued or group.had_external_member:
             return f"{name} has {pluralize(k, 'member')}; no delivery has been observed."
         return f"{name} has {pluralize(k, 'member')} and no messages yet."
     if (
@@ -150,7 +150,7 @@ def _describe_group(group: Group) -> str:
     if group.total == 1:
         return f"{name} received 1 message, which went to {short_name(receivers[0])}."
     counts = join_names([format_int(lane.count) for lane in lanes])
-    if group.mixed or group.apart:
+    if group.had_external_member or group.spans_leafnodes:
         return first_short(
             f"{name} split {messages} into {counts}.",
             f"{len(lanes)} members of {name} shared {messages}, {format_spread(lanes)}.",
@@ -218,9 +218,9 @@ def _notes(state: State, groups: list[Group], *, fairness: bool = True) -> Itera
     yield from _notes_on_departures(groups, departed)
     if not fairness and (plain := [lane.label for lane in plain_lanes(state).values() if lane.count]):
         yield f"{short_name(plain[-1])} is in no group, so it gets its own copies."
-    late = [lane for _, lane in lanes if lane.came and lane.alive]
+    late = [lane for _, lane in lanes if lane.joined_after and lane.alive]
     if len(late) == 1:
-        yield f"{short_name(late[0].label)} joined after message {format_int(late[0].came)}."
+        yield f"{short_name(late[0].label)} joined after message {format_int(late[0].joined_after)}."
     if fairness and any(g.bulk for g in groups):
         yield "Messages were counted in bulk, so it is unknown which member received which."
     elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
@@ -301,9 +301,10 @@ def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]
         group, lane = departed[0]
         others = [other for other in group.lanes.values() if other.alive]
         heirs = short_name(others[0].label) if len(others) == 1 else "the others"
-        is_replaced = group.seen > lane.went and any(other.opened <= lane.closed for other in others)
+        is_replaced = group.seen > lane.left_after and any(other.opened <= lane.closed for other in others)
         after = f"; {heirs} took over" if is_replaced else ""
-        yield f"{short_name(lane.label)} {departure_verb(lane)} after message {format_int(lane.went)}{after}."
+        number = format_int(lane.left_after)
+        yield f"{short_name(lane.label)} {departure_verb(lane)} after message {number}{after}."
     elif 1 < len(departed) < 5:
         yield f"{join_names([short_name(lane.label, 12) for _, lane in departed])} left."
 
@@ -317,7 +318,7 @@ def _describe_choice(state: State, group: Group) -> str:
         ):
             return "Each message goes to one member, chosen at random from all servers of the cluster."
         return "Each message goes to one member, chosen at random."
-    near = "on the publisher's server" if group.apart else "in the publisher's cluster"
+    near = "on the publisher's server" if group.spans_leafnodes else "in the publisher's cluster"
     return f"Members {near} are preferred; others receive messages only if there are none."
 
 
@@ -329,7 +330,9 @@ def _describe_loss(group: Group, lane: Lane) -> str:
         subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
         return f"{name} was too slow: {subject[0].lower()}{subject[1:]} dropped unread."
-    start = f"{name} {departure_verb(lane)} after message {format_int(lane.went)}. " if lane.gone else ""
+    start = (
+        f"{name} {departure_verb(lane)} after message {format_int(lane.left_after)}. " if lane.gone else ""
+    )
     end = "lost; core NATS does not redeliver."
     long = (
         f"{start}{subject} in flight to {'it' if start else name} and "
@@ -343,7 +346,7 @@ def _count_missing(state: State, group: Group) -> int:
 
     Return 0 until a second after the last publish or arrival, and for groups with an external member.
     """
-    if group.mixed or group.consumer:
+    if group.had_external_member or group.consumer:
         return 0  # the server's count for an external member may be outdated
     newest = state.messages.get(state.newest)
     latest = max(group.last, newest.t if newest else 0.0)
@@ -428,9 +431,9 @@ def _describe_member(state: State, lane: Lane) -> str:
     if lane.is_external:
         parts.append("external client")
     if lane.gone:
-        parts.append(f"{departure_verb(lane)} after message {format_int(lane.went)}")
-    elif lane.came:
-        parts.append(f"joined after message {format_int(lane.came)}")
+        parts.append(f"{departure_verb(lane)} after message {format_int(lane.left_after)}")
+    elif lane.joined_after:
+        parts.append(f"joined after message {format_int(lane.joined_after)}")
     return ", ".join(parts)
 
 

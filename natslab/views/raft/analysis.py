@@ -27,12 +27,12 @@ MAX_ROWS_BELOW = 6  # other groups listed below a ring
 
 
 class Side(msgspec.Struct):
-    """The members that are reachable from the member `hub`; `enough` is whether they form a quorum."""
+    """The members that are reachable from the member `hub`; `has_quorum` is whether they form a quorum."""
 
     hub: str
     names: list[str]  # reachable from the hub, including the hub
     silent: list[str]  # in this partition, but frozen
-    enough: bool
+    has_quorum: bool
 
 
 def focused_group(state: State) -> Group | None:
@@ -201,7 +201,7 @@ def other_groups(state: State, shown: Group) -> list[Group]:
 def commit_blocker(state: State, group: Group) -> str:
     """Return why a group cannot commit ("no quorum", "no leader", ...), or "" if it can."""
     leader = leader_of(state, group)
-    if len(group.peers) > 1 and (group.lost or not any(s.enough for s in find_partitions(state, group))):
+    if len(group.peers) > 1 and (group.lost or not any(s.has_quorum for s in find_partitions(state, group))):
         return "no quorum"
     if leader is None:
         return "no leader"

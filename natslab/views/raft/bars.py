@@ -65,7 +65,7 @@ def _draw_bar(
     pen.path("line", f"M{quorum_x:g} {y - half:g}V{y + half:g}", "edge ink none", 2)
     x = plan.grid + (width + 3) * len(group.peers) + 12
     text = format_verdict(state, group, side)
-    classes = "t12 w6" if side.enough else "t12"
+    classes = "t12 w6" if side.has_quorum else "t12"
     if text_width(text, classes) > plan.end - x:
         text = text.replace(" and commit", "")
     pen.label("words", x, y + 4.5, text, classes, max_width=plan.end - x)
@@ -75,7 +75,7 @@ def _draw_bar(
 def format_verdict(state: State, group: Group, side: analysis.Side) -> str:
     """Return a partition's size and what it can do, e.g. "2 of 3: can commit"."""
     size = f"{len(side.names)} of {len(group.peers)}"
-    if not side.enough:
+    if not side.has_quorum:
         return f"{size}: cannot commit"
     leader = leader_of(state, group)
     if leader is not None and leader.name in side.names:

@@ -87,7 +87,8 @@ def moments(state: State) -> Film:
     if election.silence >= MIN_SILENCE:
         steps.append(Moment("silence", t=max(began, election.t - election.silence / 2)))
     lead = next(
-        (x for x in group.story if x.what == "lead" and x.of == [election.who] and x.n > election.n), None
+        (x for x in group.story if x.what == "lead" and x.of == [election.candidate] and x.n > election.n),
+        None,
     )
     won = lead.n if lead is not None else election.end
     grant = next((x.n for x in group.story if x.what == "grant" and election.n < x.n <= won), election.n)
@@ -130,13 +131,13 @@ def _summarize_election(group: Group, election: Election, fault: Line | None, af
 
     `after` is a phrase such as "after 6.1 s " that precedes the vote request, or "".
     """
-    voters = [v for v in election.granted() if v != election.who]
+    voters = [v for v in election.granted() if v != election.candidate]
     cause = f"{fault.text}; " if fault is not None else ""
-    request = f"{after}{election.who} requests votes in term {election.term}"
+    request = f"{after}{election.candidate} requests votes in term {election.term}"
     won = f"wins with {len(voters) + 1} of {len(group.peers)} votes" if voters else "wins"
-    grant = f"{join_names(voters)} {inflect(voters, 'votes', 'vote')} yes, and {election.who} {won}."
+    grant = f"{join_names(voters)} {inflect(voters, 'votes', 'vote')} yes, and {election.candidate} {won}."
     full = f"{cause}{request}, {grant}" if voters else f"{cause}{request} and {won}."
-    variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.who} {won}.")
+    variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.candidate} {won}.")
     return _capitalize(group, first_fitting(*variants))
 
 
@@ -161,7 +162,7 @@ def frame(state: State) -> Frame:
     plan = _plan_frame(state, group)
     placer = LabelPlacer(0.0, plan.right)
     ring, wires = Ring(state, group, plan, placer), Wires(state, group, plan, placer)
-    silent = {m.name for m in group.members.values() if state.now - m.heard >= MIN_SILENCE}
+    silent = {m.name for m in group.members.values() if state.now - m.last_append_at >= MIN_SILENCE}
     marks = _merge_paths(_scale_marks(wires.draw_links()))
     marks += [
         mark
@@ -391,14 +392,14 @@ def _format_caption(state: State, group: Group) -> str:
     """Return a frame's caption: the running election, the fault being waited out, or the leader."""
     election, leader = open_election(group), leader_of(state, group)
     if election is not None:
-        granted = [v for v in election.granted() if v != election.who]
-        received = election.knows(state.now)
-        text = f"{election.who} requests votes in term {election.term}."
+        granted = [v for v in election.granted() if v != election.candidate]
+        received = election.list_received_votes(state.now)
+        text = f"{election.candidate} requests votes in term {election.term}."
         if not granted:
             return text
         in_flight = [v for v in granted if v not in received]
         grant = f"{_format_names(granted)} {inflect(granted, 'votes', 'vote')} yes"
-        unaware = f" (not yet received by {election.who})" if in_flight else ""
+        unaware = f" (not yet received by {election.candidate})" if in_flight else ""
         return f"{text} {_capitalize(group, grant)}{unaware}."
     waiting = [p for p in group.peers if is_up(state, p) and p != group.leader]
     line = next((x for x in reversed(group.story) if x.what in FAULT_KINDS), None)
@@ -411,7 +412,7 @@ def _format_caption(state: State, group: Group) -> str:
         return f"{_capitalize(group, line.text)}; {wait}."
     if leader is None:
         return "There is no leader."
-    last = next((e for e in reversed(group.elections) if e.won and e.who == leader.name), None)
+    last = next((e for e in reversed(group.elections) if e.won and e.candidate == leader.name), None)
     votes = (
         f" with {len(last.granted())} of {len(group.peers)} votes"
         if last is not None and last.answers

@@ -60,19 +60,19 @@ def _update_commit(group: Group, event: Event) -> None:
     An advance also clears `group.lost`. The first call only records the starting point, without a story line.
     """
     commit = group.commit
-    if group.told < 0:
-        group.told = commit
+    if group.narrated_commit < 0:
+        group.narrated_commit = commit
         for entry in group.entries.values():
             if entry.index <= commit:
                 entry.done = event.t
         return
     # A follower's report of a commit can arrive before the entries themselves are known.
     pending = [entry for entry in group.entries.values() if entry.done < 0 and entry.index <= commit]
-    if commit <= group.told and not pending:
+    if commit <= group.narrated_commit and not pending:
         return
     member = max(group.members.values(), key=lambda m: m.commit)
-    if commit > group.told:
-        first, group.told = group.told + 1, commit
+    if commit > group.narrated_commit:
+        first, group.narrated_commit = group.narrated_commit + 1, commit
         story.note_commit(group, event, first, commit, member.log)
         group.lost = False
     for entry in pending:
@@ -155,10 +155,10 @@ def _handle_server(state: State, event: Server) -> None:
             member.thawed = event.t
         # Its last messages may be recorded after its death, and restore its role.
         if event.state in ("down", "removed", "starting"):
-            member.role, member.voted, member.heard = "", "", -1.0
+            member.role, member.voted, member.last_append_at = "", "", -1.0
         if event.state in ("down", "removed", "frozen"):
             for election in group.elections:
-                if election.who == event.name:
+                if election.candidate == event.name:
                     close_election(election, event)
 
 
@@ -185,7 +185,7 @@ def _handle_link(state: State, event: Link) -> None:
                 group.gone.pop(direction, None)
             story.note_link_change(state, group, event, f"wire {event.state}", key)
     wire.delay, wire.connected = event.delay, event.connected
-    wire.laid = wire.laid or event.connected
+    wire.was_connected = wire.was_connected or event.connected
 
 
 def _groups_using_link(state: State, event: Link) -> list[Group]:

@@ -82,7 +82,7 @@ def _message_entries(flights: list[Flight], group: Group, *, live: bool) -> list
     numbers = sum(f.sign.isdecimal() for f in flights)
     replies = sum(f.sign in ("+", "−") for f in flights)
     requests = sum("fill" in f.classes for f in flights) - numbers
-    always = live and bool(group.flown)
+    always = live and bool(group.recent_messages)
     kinds = [
         Legend("flight fill", "circle", "request", None if always else requests,
                "A RAFT request. A small dot is a heartbeat, and ? is a vote request."),

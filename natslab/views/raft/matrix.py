@@ -118,7 +118,7 @@ class LogMatrix:
             pluralize(entry.messages, "message") if entry.messages else ", ".join(kinds) or "no message"
         )
         title = f"Entry {format_int(entry.index)}, created by {entry.by} in term {entry.term}: {contents}."
-        if entry.guess:
+        if entry.is_inferred:
             title = (
                 f"Entry {format_int(entry.index)}, created by {entry.by} in term {entry.term}, was "
                 "inferred rather than observed."

@@ -140,7 +140,9 @@ def _find_waiting(state: State, group: Group) -> list[str]:
     return [
         m.name
         for m in group.members.values()
-        if m.heard >= 0 and _has_quorum(state, group, m.name) and not can_talk(state, m.name, group.leader)
+        if m.last_append_at >= 0
+        and _has_quorum(state, group, m.name)
+        and not can_talk(state, m.name, group.leader)
     ]
 
 
@@ -154,7 +156,7 @@ def narrate(state: State, group: Group, change: Change) -> Summary:
         return headline, fill_note(state, [growth, situation.rpartition(". ")[2] if growth else situation])
     if change.kind == "silence":
         waiting = _find_waiting(state, group)
-        seconds = state.now - max(group.members[name].heard for name in waiting)
+        seconds = state.now - max(group.members[name].last_append_at for name in waiting)
         return (
             f"No heartbeat from {group.leader} has reached {join_names(waiting)} for {seconds:.1f} s so far.",
             f"A follower cannot tell a dead leader from a slow one, so it waits {TIMEOUT_MIN:g} to "
@@ -183,13 +185,17 @@ def _narrate_election(state: State, group: Group, line: Line, election: Election
     """Return the headline and note for a vote request or a vote in the running election."""
     # In a split vote, the line can be about an earlier candidate than the newest.
     election = next(
-        (e for e in group.elections if not e.over and line.what == "grant" and line.of[-1] in e.granted()),
+        (e for e in group.elections if not e.is_over and line.what == "grant" and line.of[-1] in e.granted()),
         election,
     )
-    name = election.who
+    name = election.candidate
     needs = f"needs {group.quorum} of {len(group.peers)} votes, and has voted for itself."
     if line.what == "grant" and (voters := election.granted()[1:]):
-        majority = ", which now has a majority" if len(election.knows(state.now)) >= group.quorum else ""
+        majority = (
+            ", which now has a majority"
+            if len(election.list_received_votes(state.now)) >= group.quorum
+            else ""
+        )
         return (
             f"{join_names(voters)} {inflect(voters, 'votes', 'vote')} for {name}{majority}.",
             "A server votes only for a candidate that is not behind it.",

@@ -75,17 +75,17 @@ def _is_blocked(state: State, event: Raft) -> bool:
 
 
 def _record_flight(group: Group, event: Raft, arrival: float) -> None:
-    """Append a message to `group.flown` for drawing, keeping the newest MAX_FLIGHTS.
+    """Append a message to `group.recent_messages` for drawing, keeping the newest MAX_FLIGHTS.
 
     A reply also marks its request as answered.
     """
     request_kinds = {"voted": ("vote",), "appended": ("append", "catchup")}.get(event.what, ())
     request_n = 0
-    for sent in reversed(group.flown):
+    for sent in reversed(group.recent_messages):
         if sent.a == event.b and sent.b == event.a and sent.what in request_kinds:
             sent.answered, request_n = True, sent.n
             break
-    group.flown.append(
+    group.recent_messages.append(
         Message(
             n=event.n,
             t=event.t,
@@ -97,13 +97,13 @@ def _record_flight(group: Group, event: Raft, arrival: float) -> None:
             entries=event.entries,
             ok=event.ok,
             count=event.count,
-            comes=arrival,
+            arrives_at=arrival,
             lost=event.lost,
             to=request_n,
-            guess=event.how == "inferred",
+            is_inferred=event.how == "inferred",
         )
     )
-    del group.flown[:-MAX_FLIGHTS]
+    del group.recent_messages[:-MAX_FLIGHTS]
 
 
 def _count_lost(group: Group, event: Raft) -> None:
@@ -126,7 +126,7 @@ def _count_lost(group: Group, event: Raft) -> None:
 
 def find_election(group: Group, term: int, name: str) -> Election | None:
     """Return the election in which server `name` is the candidate for `term`, or None."""
-    return next((e for e in reversed(group.elections) if (e.term, e.who) == (term, name)), None)
+    return next((e for e in reversed(group.elections) if (e.term, e.candidate) == (term, name)), None)
 
 
 def ensure_election(state: State, group: Group, event: Event, name: str, term: int) -> Election:
@@ -142,12 +142,12 @@ def ensure_election(state: State, group: Group, event: Event, name: str, term: i
     for earlier in group.elections:
         if earlier.term < term:
             close_election(earlier, event)
-    silence = max(0.0, event.t - nominee.heard) if nominee.heard >= 0 else -1.0
-    started = Election(term=term, who=name, n=event.n, t=event.t, silence=silence, before=group.leader)
+    silence = max(0.0, event.t - nominee.last_append_at) if nominee.last_append_at >= 0 else -1.0
+    started = Election(term=term, candidate=name, n=event.n, t=event.t, silence=silence, before=group.leader)
     group.elections.append(started)
     del group.elections[:-MAX_ELECTIONS]
     text = f"{name} requests votes in term {term}"
-    if group.handed >= 0 and event.t - group.handed < MIN_TIMEOUT:
+    if group.transferred_at >= 0 and event.t - group.transferred_at < MIN_TIMEOUT:
         text += f" (transfer from {group.leader})"
     elif nominee.thawed >= 0 and event.t - nominee.thawed < MIN_TIMEOUT:
         text += " after being frozen"
@@ -159,8 +159,8 @@ def ensure_election(state: State, group: Group, event: Event, name: str, term: i
 
 def close_election(election: Election, event: Event) -> None:
     """Mark an election as ended by `event`, unless it is already over."""
-    if not election.over:
-        election.over, election.end = True, event.n
+    if not election.is_over:
+        election.is_over, election.end = True, event.n
 
 
 def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member, arrival: float) -> None:
@@ -174,7 +174,7 @@ def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member
     _set_last_entry(sender, event.index, event.last_term, event.t)
     election = ensure_election(state, group, event, sender.name, event.term)
     answer = election.answers.setdefault(event.b, Answer())
-    answer.asked, answer.lost, answer.rpc = arrival, arrival < 0, event.rpc
+    answer.requested_at, answer.lost, answer.rpc = arrival, arrival < 0, event.rpc
 
 
 def _handle_vote_reply(group: Group, event: Raft, voter: Member, nominee: Member, arrival: float) -> None:
@@ -188,7 +188,9 @@ def _handle_vote_reply(group: Group, event: Raft, voter: Member, nominee: Member
     if event.ok and event.term >= voter.term:
         voter.voted = nominee.name
     if event.term > voter.term or (event.ok and voter.role in ("leader", "candidate")):
-        if voter.role == "leader" and (group.handed < 0 or event.t - group.handed > MIN_TIMEOUT):
+        if voter.role == "leader" and (
+            group.transferred_at < 0 or event.t - group.transferred_at > MIN_TIMEOUT
+        ):
             story.add_line(group, event, f"{voter.name} steps down", "down", [voter.name])
         voter.role = "follower"
     voter.term = max(voter.term, event.term)
@@ -197,16 +199,16 @@ def _handle_vote_reply(group: Group, event: Raft, voter: Member, nominee: Member
         return
     answer = election.answers.setdefault(voter.name, Answer())
     repeated = answer.ok is not None
-    answer.ok, answer.comes = event.ok, arrival
+    answer.ok, answer.arrives_at = event.ok, arrival
     if not event.ok:
         answer.why = _refusal_reason(voter, nominee, election)
-    if not repeated and not election.over:
+    if not repeated and not election.is_over:
         story.note_vote(group, event, voter.name, event.ok, answer.why)
 
 
 def _election_for_reply(group: Group, event: Raft) -> Election | None:
     """Return the election whose request a vote reply answers, else the receiver's newest, else None."""
-    elections = [e for e in reversed(group.elections) if e.who == event.b]
+    elections = [e for e in reversed(group.elections) if e.candidate == event.b]
     for election in elections:
         if event.rpc and event.a in election.answers and election.answers[event.a].rpc == event.rpc:
             return election
@@ -236,11 +238,11 @@ def set_leader(state: State, group: Group, event: Event, name: str, term: int) -
             leader.role, leader.term = "leader", term
         return
     term = term or max(group.term, leader.term)
-    leader.role, leader.term, leader.heard = "leader", max(term, leader.term), -1.0
+    leader.role, leader.term, leader.last_append_at = "leader", max(term, leader.term), -1.0
     if (name, term) == (group.leader, group.term):
         return
     group.leader, group.term, group.since = name, term, event.t
-    group.known, group.coming = {}, []
+    group.acked_indexes, group.acks_in_flight = {}, []
     won = find_election(group, term, name)
     for attempt in group.elections:
         if attempt.term <= term:
@@ -271,14 +273,14 @@ def _handle_append(
     """Apply an append or catch-up to its sender and, if it arrives, to its receiver.
 
     An append makes the sender the leader and extends its log; the receiver becomes a follower and its
-    elections close. Both kinds update the commit indexes and `receiver.heard`, but not the receiver's log. A
-    new leader, a deposed leader and the start of a catch-up get story lines.
+    elections close. Both kinds update the commit indexes and `receiver.last_append_at`, but not the
+    receiver's log. A new leader, a deposed leader and the start of a catch-up get story lines.
     """
-    handed = 0 <= event.t - group.handed < MIN_TIMEOUT and event.term == group.term
+    handed = 0 <= event.t - group.transferred_at < MIN_TIMEOUT and event.term == group.term
     if event.what == "append" and event.term >= sender.term and not handed:
         if sender.role != "leader" or event.term > sender.term or not group.leader:
             set_leader(state, group, event, sender.name, event.term)
-        sender.role, sender.term, sender.heard = "leader", event.term, -1.0
+        sender.role, sender.term, sender.last_append_at = "leader", event.term, -1.0
     sender.commit = max(sender.commit, event.commit)
     if event.what == "append":
         _update_leader_log(state, group, event, sender)
@@ -292,7 +294,7 @@ def _handle_append(
         )
     if arrival < 0:
         return
-    receiver.heard = max(receiver.heard, arrival)
+    receiver.last_append_at = max(receiver.last_append_at, arrival)
     if event.what == "append" and event.term >= receiver.term:
         if receiver.role == "leader" and event.term > receiver.term:
             story.add_line(
@@ -303,7 +305,7 @@ def _handle_append(
                 [receiver.name],
             )
         for election in group.elections:
-            if election.who == receiver.name and election.term <= event.term:
+            if election.candidate == receiver.name and election.term <= event.term:
                 close_election(election, event)
         if event.term > receiver.term:
             receiver.voted = ""
@@ -331,7 +333,7 @@ def _update_leader_log(state: State, group: Group, event: Raft, leader: Member) 
         first = max(new, index + 2 - min(event.count, MAX_ENTRIES))
         for i in range(min(first, index + 1), index + 2):
             _add_entry(state, group, event, i)
-    elif event.entries and existing is not None and existing.guess:
+    elif event.entries and existing is not None and existing.is_inferred:
         _add_entry(state, group, event, index + 1, existing)
 
 
@@ -347,7 +349,7 @@ def _add_entry(state: State, group: Group, event: Raft, index: int, guess: Entry
     """Store the entry that an append wrote at `index`, replacing the inferred entry `guess` if given.
 
     Keep at most MAX_ENTRIES, note reused indexes in the story and match waiting publishes. A leader transfer
-    sets `group.handed`, makes the sender a follower and adds a story line.
+    sets `group.transferred_at`, makes the sender a follower and adds a story line.
     """
     messages = sum(op in MESSAGE_OPS for op in event.ops)
     if messages == len(event.ops) and event.entries > messages:
@@ -362,13 +364,17 @@ def _add_entry(state: State, group: Group, event: Raft, index: int, guess: Entry
         messages=messages,
     )
     if guess is not None:
-        entry.asked, entry.seqs, entry.done = min(guess.asked, messages), guess.seqs, guess.done
+        entry.matched_publishes, entry.seqs, entry.done = (
+            min(guess.matched_publishes, messages),
+            guess.seqs,
+            guess.done,
+        )
     group.entries[f"{entry.index}/{entry.term}"] = entry
     while len(group.entries) > MAX_ENTRIES:
         del group.entries[next(iter(group.entries))]
     story.mark_reused_indexes(group, entry.index, entry.index + max(0, entry.count - 1))
     if "leader transfer" in event.ops:
-        group.handed = event.t
+        group.transferred_at = event.t
         ensure_member(group, event.a).role = "follower"
         story.add_line(group, event, f"{event.a} steps down", "down", [event.a])
     if messages:
@@ -379,7 +385,7 @@ def _handle_append_reply(group: Group, event: Raft, follower: Member, leader: Me
     """Apply an append reply: raise the follower's term and, on success, align its log with the leader's.
 
     Dropped entries and a finished catch-up get story lines. If the reply reaches the current leader, queue
-    the ack in `group.coming` and mark the leader's election as settled.
+    the ack in `group.acks_in_flight` and mark the leader's election as settled.
     """
     follower.term = max(follower.term, event.term)
     if not event.ok:
@@ -394,10 +400,10 @@ def _handle_append_reply(group: Group, event: Raft, follower: Member, leader: Me
             story.note_drop(group, event, follower.name, common + 1, last, follower.log.term(last))
         if (common, last) != (event.index, event.index):
             follower.moved, follower.shorter = event.t, False
-        follower.log.like(leader.log, event.index)
+        follower.log.copy_from(leader.log, event.index)
         note_caught_up(group, event, follower, leader)
     if arrival >= 0 and leader.name == group.leader:
-        group.coming.append((arrival, follower.name, event.index))
+        group.acks_in_flight.append((arrival, follower.name, event.index))
         _mark_settled(group, event, leader)
 
 
@@ -409,16 +415,16 @@ def _mark_settled(group: Group, event: Raft, leader: Member) -> None:
 
 
 def deliver_acks(group: Group, now: float) -> None:
-    """Move the append acks that have reached the leader by `now` from `group.coming` to `group.known`.
+    """Move the append acks that have reached the leader by `now` from `acks_in_flight` to `acked_indexes`.
 
     Do nothing while the first queued ack is still in flight.
     """
-    if not group.coming or group.coming[0][0] > now:
+    if not group.acks_in_flight or group.acks_in_flight[0][0] > now:
         return
     pending = []
-    for t, name, index in group.coming:
+    for t, name, index in group.acks_in_flight:
         if t <= now:
-            group.known[name] = max(group.known.get(name, 0), index)
+            group.acked_indexes[name] = max(group.acked_indexes.get(name, 0), index)
         else:
             pending.append((t, name, index))
-    group.coming = pending
+    group.acks_in_flight = pending

@@ -80,7 +80,11 @@ def match_publishes(state: State, group: Group) -> None:
     """
     if not state.asks:
         return
-    entries = [e for e in group.entries.values() if e.asked < e.messages or (e.guess and not e.messages)]
+    entries = [
+        e
+        for e in group.entries.values()
+        if e.matched_publishes < e.messages or (e.is_inferred and not e.messages)
+    ]
     if not entries:
         return
     waiting = [
@@ -88,14 +92,20 @@ def match_publishes(state: State, group: Group) -> None:
     ]
     for request in sorted(waiting, key=lambda a: a.t):
         for entry in entries:
-            if entry.guess and not entry.messages and request.place == entry.by and request.t <= entry.t:
+            if (
+                entry.is_inferred
+                and not entry.messages
+                and request.place == entry.by
+                and request.t <= entry.t
+            ):
                 entry.messages = 1
             elif (
-                entry.asked >= entry.messages or not request.t - 0.002 <= entry.t <= request.t + MATCH_WINDOW
+                entry.matched_publishes >= entry.messages
+                or not request.t - 0.002 <= entry.t <= request.t + MATCH_WINDOW
             ):
                 continue
             request.index, request.term = entry.index, entry.term
-            entry.asked += 1
+            entry.matched_publishes += 1
             if request.outcome == "stored":
                 entry.seqs.append(request.seq)
                 del state.asks[request.id]
@@ -113,7 +123,9 @@ def infer_entries(state: State, group: Group, leader: str, first: int, last: int
         key = f"{index}/{term}"
         if key not in group.entries:
             story.mark_reused_indexes(group, index, index)
-            group.entries[key] = Entry(index=index, term=term, by=leader, t=event.t, count=0, guess=True)
+            group.entries[key] = Entry(
+                index=index, term=term, by=leader, t=event.t, count=0, is_inferred=True
+            )
     while len(group.entries) > MAX_ENTRIES:
         del group.entries[next(iter(group.entries))]
     match_publishes(state, group)
@@ -173,7 +185,7 @@ def mark_overdue_entries(group: Group, event: Event) -> None:
     """
     overdue = []
     for entry in reversed(group.entries.values()):
-        if entry.done >= 0 and entry.index + LOOKBACK < group.told:
+        if entry.done >= 0 and entry.index + LOOKBACK < group.narrated_commit:
             break
         if not entry.late and entry.done < 0 and entry.messages and event.t - entry.t > OVERDUE_AFTER:
             overdue.append(entry)

@@ -46,7 +46,7 @@ def apply_group_report(state: State, event: Snap) -> None:
     group.stream, group.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
     peers = [str(p) for p in data.get("peers") or []]
     if peers and peers != group.peers:
-        if group.peers and group.told >= 0 and group.type != "meta":
+        if group.peers and group.narrated_commit >= 0 and group.type != "meta":
             _note_peer_changes(group, event, peers)
         group.peers = peers
         group.members = {name: group.members[name] for name in group.members if name in peers}
@@ -106,7 +106,9 @@ def apply_raft_report(state: State, event: Snap) -> None:
     if role == "leader" and name == group.leader:
         for peer, progress in peers.items():
             if isinstance(progress, dict) and progress.get("known", True):
-                group.known[peer] = max(group.known.get(peer, 0), int(progress.get("index") or 0))
+                group.acked_indexes[peer] = max(
+                    group.acked_indexes.get(peer, 0), int(progress.get("index") or 0)
+                )
 
 
 def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -> None:
@@ -133,7 +135,7 @@ def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -
             )
         reporter.role = "follower"
         for election in group.elections:
-            if election.who == reporter.name:
+            if election.candidate == reporter.name:
                 close_election(election, event)
     reporter.term = max(reporter.term, term)
 

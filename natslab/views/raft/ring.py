@@ -122,9 +122,13 @@ class Ring:
         After 3 s of silence the range gets captions, which reserve space in `placer`. Return [] for a leader,
         a candidate, or a member that is not up or has received no append.
         """
-        if member.heard < 0 or member.role in ("leader", "candidate") or not is_up(self.state, member.name):
+        if (
+            member.last_append_at < 0
+            or member.role in ("leader", "candidate")
+            or not is_up(self.state, member.name)
+        ):
             return []
-        elapsed = max(0.0, self.state.now - member.heard)
+        elapsed = max(0.0, self.state.now - member.last_append_at)
         r, key = self.plan.r + 11, f"srv/{member.name}/silence"
         turn = min(elapsed / TIMEOUT_MAX, 0.9999)
         pen = Pen(key)
@@ -198,8 +202,12 @@ class Ring:
         parts = []
         if len(group.peers) > 1 and reachable == [member.name] and self.has_blocked_link(member.name):
             parts.append("isolated")
-        if member.role == "follower" and member.heard >= 0 and state.now - member.heard >= 3:
-            parts.append(f"no heartbeat {state.now - member.heard:.1f} s")
+        if (
+            member.role == "follower"
+            and member.last_append_at >= 0
+            and state.now - member.last_append_at >= 3
+        ):
+            parts.append(f"no heartbeat {state.now - member.last_append_at:.1f} s")
         return ", ".join(parts)
 
     def has_blocked_link(self, name: str) -> bool:
@@ -213,10 +221,10 @@ class Ring:
         election = self.election
         if election is None:
             return []
-        peers = [election.who, *(p for p in self.group.peers if p != election.who)]
+        peers = [election.candidate, *(p for p in self.group.peers if p != election.candidate)]
         if self.state.width != WIDTH and not self.votes_in_corner:
             return self.draw_votes_line(election, peers)
-        x0, y0 = self.plan.places[election.who]
+        x0, y0 = self.plan.places[election.candidate]
         under = len(peers) <= 3 and y0 > self.plan.centre[1] - 20 and not self.votes_in_corner
         x, y = (x0, y0 + self.plan.r + 80) if under else (self.plan.centre[0], self.bottom_y() + 62)
         if self.votes_in_corner:
@@ -225,13 +233,17 @@ class Ring:
         left = min(
             max(x - pitch * (len(peers) - 1) / 2, 44.0), self.plan.right - 6 - pitch * (len(peers) - 1)
         )
-        key = f"votes/{election.who}"
+        key = f"votes/{election.candidate}"
         pen = Pen(key)
         if not under:
             pen.label(
-                "head", x, y - 16, f"votes for {election.who} in term {election.term}", "t12 ink2 middle"
+                "head",
+                x,
+                y - 16,
+                f"votes for {election.candidate} in term {election.term}",
+                "t12 ink2 middle",
             )
-        received = election.knows(self.state.now)
+        received = election.list_received_votes(self.state.now)
         for i, name in enumerate(peers):
             pen.add(*self.draw_vote(f"{key}/{name}", election, name, left + pitch * i, y, name in received))
         text = f"has {pluralize(len(received), 'vote')}, needs {self.group.quorum}"
@@ -241,9 +253,13 @@ class Ring:
 
     def draw_votes_line(self, election: Election, peers: list[str]) -> list[Mark]:
         """Return a list with one mark: the vote tally as a line under the ring, for narrow pictures."""
-        y, key, received = self.bottom_y() + 34, f"votes/{election.who}", election.knows(self.state.now)
+        y, key, received = (
+            self.bottom_y() + 34,
+            f"votes/{election.candidate}",
+            election.list_received_votes(self.state.now),
+        )
         text = f"has {len(received)}, needs {self.group.quorum}"
-        head = fit(f"votes for {election.who}", 110, "t12")
+        head = fit(f"votes for {election.candidate}", 110, "t12")
         left, right = LEFT + text_width(head, "t12"), self.plan.right - text_width(text, "t12")
         pen = Pen(key)
         pen.label("head", LEFT, y + 4, head, "t12 ink2")
@@ -260,9 +276,9 @@ class Ring:
 
     def group_votes(self, key: str, election: Election, marks: list[Mark]) -> Mark:
         """Return `marks` as one group with a tooltip of the votes granted and those received so far."""
-        received, votes = election.knows(self.state.now), election.granted()
+        received, votes = election.list_received_votes(self.state.now), election.granted()
         title = (
-            f"{election.who} is a candidate in term {election.term}. {join_names(votes)} voted for it, "
+            f"{election.candidate} is a candidate in term {election.term}. {join_names(votes)} voted for it, "
             f"and the votes of {join_names(received)} have arrived."
         )
         state = {"term": election.term, "knows": received, "given": votes}
@@ -292,15 +308,15 @@ class Ring:
             if answer is not None and answer.ok is False:
                 d = f"M{px(x - 3)} {px(y)}H{px(x + 3)}"
                 pen.path("no", d, "edge ink none", 1.5)
-            elif answer is not None and (answer.ok or answer.asked >= 0):
+            elif answer is not None and (answer.ok or answer.requested_at >= 0):
                 d = f"M{px(x)} {px(y - 6)}A6 6 0 0 0 {px(x)} {px(y + 6)}Z"
                 pen.path("half", d, "fill ink")
         shown = abbreviate_names(self.group.peers, max_width)[name]
         pen.label("name", x, y + 20, shown, f"t12 middle {'w6' if received else 'ink2'}")
         status = (
             "voted for itself"
-            if name == election.who
-            else format_vote(answer.ok if answer else None, answer.asked if answer else -1.0)
+            if name == election.candidate
+            else format_vote(answer.ok if answer else None, answer.requested_at if answer else -1.0)
         )
         return [pen.group(f"{name} {status}.")]
 

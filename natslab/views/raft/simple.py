@@ -57,7 +57,7 @@ def fill_scene(scene: Scene, state: State, group: Group | None) -> None:
     sentence, note = narrate(state, group, change)
     scene.sentence, scene.note = [(sentence, "")], [(note, "")] if note else []
     places = dict(zip(group.peers, PLACES[len(group.peers)], strict=True))
-    flown = [m for m in group.flown if m.comes >= 0 and m.a in places and m.b in places]
+    flown = [m for m in group.recent_messages if m.arrives_at >= 0 and m.a in places and m.b in places]
     featured = {link_key(m.a, m.b): m for m in flown if _belongs_to(m, change)}
     for a, b in itertools.combinations(group.peers, 2):
         scene.marks.append(_draw_link(state, group, places, a, b, featured.get(link_key(a, b))))
@@ -68,7 +68,7 @@ def fill_scene(scene: Scene, state: State, group: Group | None) -> None:
     moving = list(featured.values())
     if state.mode == "live":
         # A heartbeat follows each commit at once, and must not replace the message's dot.
-        recent = [m for m in flown if m.asks and state.now - m.comes <= VISIBLE_TIME]
+        recent = [m for m in flown if m.is_request and state.now - m.arrives_at <= VISIBLE_TIME]
         newest = {(m.a, m.b, m.entries > 0): m for m in recent}
         moving += [m for m in newest.values() if m not in moving and can_talk(state, m.a, m.b)]
         hint = "Click a server to kill it, or a link to cut it."
@@ -133,9 +133,9 @@ def _draw_server(state: State, group: Group, member: Member, x: float, y: float)
     elif role.endswith("leader"):
         pen.circle("lead", x, y, RADIUS + 5, "edge ink none", 2)
     _draw_name(pen, name, role, x, y, ink)
-    election = next((e for e in reversed(group.elections) if e.who == name and not e.over), None)
+    election = next((e for e in reversed(group.elections) if e.candidate == name and not e.is_over), None)
     if election is not None:
-        votes = len(election.knows(state.now))
+        votes = len(election.list_received_votes(state.now))
         if len(group.peers) > 3:  # links leave no room beside the circle
             pen.label("votes", x, y + 29, pluralize(votes, "vote"), "t11 middle")
         else:
@@ -267,9 +267,9 @@ def _draw_flight(group: Group, places: dict[str, Point], m: Message) -> Flight:
         x=q[0],
         y=q[1],
         t0=round(m.t, 4),
-        t1=round(m.comes, 4),
+        t1=round(m.arrives_at, 4),
         r=4 if m.what == "append" and not m.entries else 7,
-        classes=f"{_label_message(m)[1]} fill" + (" inferred" if m.guess else ""),
+        classes=f"{_label_message(m)[1]} fill" + (" inferred" if m.is_inferred else ""),
         title=describe_message(m),
-        exact=m.comes > m.t + 0.05,
+        exact=m.arrives_at > m.t + 0.05,
     )

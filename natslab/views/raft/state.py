@@ -32,12 +32,12 @@ class Wire(msgspec.Struct, omit_defaults=True):
     delay: float = 0.0  # seconds, each way
     since: float = 0.0  # tape time of the last state change
     connected: bool = False
-    laid: bool = False  # it has been connected at least once
+    was_connected: bool = False  # it has been connected at least once
 
     @property
     def carries(self) -> bool:
         """Whether messages get through, assuming that both servers are up."""
-        return self.state in ("open", "delayed") and (self.connected or not self.laid)
+        return self.state in ("open", "delayed") and (self.connected or not self.was_connected)
 
 
 class Log(msgspec.Struct, omit_defaults=True):
@@ -79,7 +79,7 @@ class Log(msgspec.Struct, omit_defaults=True):
             while self.runs and self.runs[-1][0] > self.last:
                 self.runs.pop()
 
-    def like(self, other: Log, last: int) -> None:
+    def copy_from(self, other: Log, last: int) -> None:
         """Replace this log with the entries of `other` up to the index `last`.
 
         Runs older than the first that `other` knows are kept.
@@ -106,7 +106,7 @@ class Member(msgspec.Struct, omit_defaults=True):
     role: str = ""  # leader | candidate | follower; "" while unknown
     term: int = 0
     voted: str = ""  # the server it voted for in that term
-    heard: float = -1.0  # tape time of the last append it received; -1 if none was seen
+    last_append_at: float = -1.0  # tape time of the last append it received; -1 if none was seen
     commit: int = 0  # its commit index
     log: Log = msgspec.field(default_factory=Log)
     seen: float = -1.0  # tape time of its last message or report; -1 if none
@@ -119,36 +119,36 @@ class Member(msgspec.Struct, omit_defaults=True):
 class Answer(msgspec.Struct, omit_defaults=True):
     """One vote request and its reply."""
 
-    asked: float = -1.0  # tape time when the request reached the voter; -1 if it did not
+    requested_at: float = -1.0  # tape time when the request reached the voter; -1 if it did not
     lost: bool = False  # the request was sent but did not arrive
     ok: bool | None = None  # whether the vote was granted; None if no reply was seen
-    comes: float = -1.0  # tape time when the reply reaches the candidate; -1 if it does not
+    arrives_at: float = -1.0  # tape time when the reply reaches the candidate; -1 if it does not
     why: str = ""  # the reason for a refusal, if known
     rpc: str = ""  # id of the request
 
 
 class Election(msgspec.Struct, omit_defaults=True):
-    """The candidacy of the server `who` in one term; `answers` holds each voter's request and reply."""
+    """The candidacy of the server `candidate` in one term; `answers` holds each voter's request and reply."""
 
     term: int
-    who: str
+    candidate: str
     n: int  # event number of the first request
     t: float
     silence: float = -1.0  # seconds since the candidate's last append; -1 if unknown
     before: str = ""  # the previous leader
     answers: dict[str, Answer] = {}
     won: bool = False
-    over: bool = False
+    is_over: bool = False
     end: int = 0  # number of the event that ended it
     settled: int = 0  # number of the event that acked the new leader's first entry
 
-    def knows(self, now: float) -> list[str]:
+    def list_received_votes(self, now: float) -> list[str]:
         """Return the voters whose grants have reached the candidate by `now`, the candidate first."""
-        return [self.who, *(v for v, a in self.answers.items() if a.ok and 0 <= a.comes <= now)]
+        return [self.candidate, *(v for v, a in self.answers.items() if a.ok and 0 <= a.arrives_at <= now)]
 
     def granted(self) -> list[str]:
         """Return the voters that granted their vote, delivered or not, the candidate first."""
-        return [self.who, *(v for v, a in self.answers.items() if a.ok)]
+        return [self.candidate, *(v for v, a in self.answers.items() if a.ok)]
 
 
 class Entry(msgspec.Struct, omit_defaults=True):
@@ -161,8 +161,8 @@ class Entry(msgspec.Struct, omit_defaults=True):
     count: int = 1  # operations in it
     ops: list[str] = []
     messages: int = 0  # how many of those are published messages
-    asked: int = 0  # how many of the messages are matched to a tracked publish
-    guess: bool = False  # inferred from the leader's report; never seen on a link
+    matched_publishes: int = 0  # how many of the messages are matched to a tracked publish
+    is_inferred: bool = False  # inferred from the leader's report; never seen on a link
     late: bool = False  # the story already reports it as uncommitted
     seqs: list[int] = []  # stream sequence numbers from the publish acks seen
     done: float = -1.0  # tape time when it was first seen committed; -1 if not yet
@@ -181,14 +181,14 @@ class Message(msgspec.Struct, omit_defaults=True):
     entries: int = 0
     ok: bool = False
     count: int = 1
-    comes: float = -1.0  # tape time of arrival; -1 if it does not arrive
+    arrives_at: float = -1.0  # tape time of arrival; -1 if it does not arrive
     lost: str = ""
     answered: bool = False
     to: int = 0  # for a reply, the event number of its request
-    guess: bool = False  # its sender or receiver was inferred
+    is_inferred: bool = False  # its sender or receiver was inferred
 
     @property
-    def asks(self) -> bool:
+    def is_request(self) -> bool:
         """Whether the message is a request rather than a reply."""
         return self.what not in ("voted", "appended")
 
@@ -249,15 +249,15 @@ class Group(msgspec.Struct, omit_defaults=True):
     term: int = 0  # that leader's term
     since: float = 0.0  # tape time when it was first seen leading
     lost: bool = False  # a server reported quorum loss
-    handed: float = -1.0  # tape time of the last leader transfer entry
-    known: dict[str, int] = {}  # follower -> last index it has acked to the leader
-    coming: list[tuple[float, str, int]] = []  # acks in flight: (arrival time, follower, index)
+    transferred_at: float = -1.0  # tape time of the last leader transfer entry
+    acked_indexes: dict[str, int] = {}  # follower -> last index it has acked to the leader
+    acks_in_flight: list[tuple[float, str, int]] = []  # acks in flight: (arrival time, follower, index)
     elections: list[Election] = []
     entries: dict[str, Entry] = {}  # by "index/term"
-    told: int = -1  # the commit index that the story has reported; -1 initially
-    flown: list[Message] = []
+    narrated_commit: int = -1  # the commit index that the story has reported; -1 initially
+    recent_messages: list[Message] = []
     gone: dict[str, Lost] = {}  # "n1>n2" -> counts of lost messages
-    twice: list[int] = []  # indexes used by entries of two different terms
+    reused_indexes: list[int] = []  # indexes used by entries of two different terms
     story: list[Line] = []  # in chronological order
     episode: Episode | None = None
     lines: int = 0  # story lines created so far
@@ -413,14 +413,14 @@ def leader_of(state: State, group: Group) -> Member | None:
 
 def match_index(group: Group, name: str, now: float) -> int:
     """Return the last index that follower `name` has acked to the leader by `now`; 0 if none."""
-    arrived = (index for t, follower, index in group.coming if follower == name and t <= now)
-    return max(group.known.get(name, 0), *arrived, 0)
+    arrived = (index for t, follower, index in group.acks_in_flight if follower == name and t <= now)
+    return max(group.acked_indexes.get(name, 0), *arrived, 0)
 
 
 def open_election(group: Group) -> Election | None:
     """Return the newest election if it is not over and its candidate is still a peer, else None."""
     last = group.elections[-1] if group.elections else None
-    return last if last is not None and not last.over and last.who in group.peers else None
+    return last if last is not None and not last.is_over and last.candidate in group.peers else None
 
 
 def is_tracked(state: State, group: Group) -> bool:

@@ -131,13 +131,13 @@ def _format_commit(group: Group, args: list[str]) -> str:
     verb = "is" if first == last else "are"
     if first_term == last_term:
         return f"{format_entries(group, first, last, last_term)} {verb} committed"
-    reused = [i for i in group.twice if first <= i <= last]
+    reused = [i for i in group.reused_indexes if first <= i <= last]
     suffix = f", including {format_entries(group, reused[0], reused[-1], last_term)}" if reused else ""
     return f"entries {format_range(first, last)} {verb} committed{suffix}"
 
 
 def mark_reused_indexes(group: Group, first: int, last: int) -> None:
-    """Add to `group.twice` the indexes in this range that have two terms, and reword the story lines."""
+    """Add to `group.reused_indexes` those in this range that have two terms, and reword the story lines."""
     logs = [m.log for m in group.members.values()]
     if len(logs) < 2:
         return
@@ -145,11 +145,11 @@ def mark_reused_indexes(group: Group, first: int, last: int) -> None:
     reused = [
         i
         for i in range(first, last + 1)
-        if i not in group.twice and len({term for log in logs if (term := log.term(i))}) > 1
+        if i not in group.reused_indexes and len({term for log in logs if (term := log.term(i))}) > 1
     ]
     if not reused:
         return
-    group.twice = sorted([*group.twice, *reused])[-MAX_REUSED:]
+    group.reused_indexes = sorted([*group.reused_indexes, *reused])[-MAX_REUSED:]
     for line in group.story:  # reword the existing lines
         if line.what == "commit":
             line.text = _format_commit(group, line.of)
@@ -162,7 +162,9 @@ def mark_reused_indexes(group: Group, first: int, last: int) -> None:
 def format_entries(group: Group, first: int, last: int, term: int) -> str:
     """Return an index range as text, adding "of term N" if another term also used one of the indexes."""
     text = f"{'entry' if first == last else 'entries'} {format_range(first, last)}"
-    return f"{text} of term {term}" if term and any(first <= i <= last for i in group.twice) else text
+    return (
+        f"{text} of term {term}" if term and any(first <= i <= last for i in group.reused_indexes) else text
+    )
 
 
 def format_overdue(group: Group, args: list[str], term: int, too: bool) -> str:
@@ -207,7 +209,7 @@ def format_range(first: int, last: int) -> str:
 def note_drop(group: Group, event: Event, name: str, first: int, last: int, term: int) -> None:
     """Add a story line for entries that server `name` dropped; adjacent drops share one line.
 
-    Indexes among them that have two terms are added to `group.twice`, which rewords earlier lines.
+    Indexes among them that have two terms are added to `group.reused_indexes`, which rewords earlier lines.
     """
     mark_reused_indexes(group, first, last)
     line = previous_line(group, event, "drop")

@@ -112,16 +112,16 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
     election = open_election(group)
     if election is None:
         return None
-    received = [v for v in election.knows(state.now) if v in group.peers]
+    received = [v for v in election.list_received_votes(state.now) if v in group.peers]
     in_flight = [v for v in election.granted() if v not in received]
     refused = [v for v, a in election.answers.items() if a.ok is False]
-    reachable = reachable_peers(state, group, election.who)
+    reachable = reachable_peers(state, group, election.candidate)
     need, total = group.quorum, len(group.peers)
-    request = f"{election.who} is requesting votes in term {election.term}"
+    request = f"{election.candidate} is requesting votes in term {election.term}"
     leader = leader_of(state, group)
     if leader is not None and len(reachable) < need <= len(reachable_peers(state, group, leader.name)):
         sentence = (
-            f"{leader.name} is the leader in term {leader.term}; {election.who} is requesting votes "
+            f"{leader.name} is the leader in term {leader.term}; {election.candidate} is requesting votes "
             "but cannot win."
         )
         reached = "no other replica" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
@@ -131,17 +131,18 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
         )
     if in_flight:
         has, vote = inflect(in_flight, "has", "have"), inflect(in_flight, "the vote", "the votes")
-        sentence = (
-            f"{join_names(in_flight)} {has} voted for {election.who}, which has not received {vote} yet."
-        )
+        candidate = election.candidate
+        sentence = f"{join_names(in_flight)} {has} voted for {candidate}, which has not received {vote} yet."
     elif refused:
-        sentence = f"{join_names(refused)} refused to vote for {election.who}."
+        sentence = f"{join_names(refused)} refused to vote for {election.candidate}."
     elif len(reachable) < need:
         reached = "no other replica" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
         sentence = f"{request} but cannot win because it reaches {reached}."
     else:
         sentence = f"{request} and needs {need} of {total}."
-    note = f"{election.who} has {pluralize(len(received), 'vote')}, including its own, and needs {need}."
+    note = (
+        f"{election.candidate} has {pluralize(len(received), 'vote')}, including its own, and needs {need}."
+    )
     stale = [m for m in claimed_leaders(state, group) if m.term < election.term]
     if timed and election.silence >= 1:
         silence = f"It received no heartbeat for {election.silence:.1f} s."
@@ -195,7 +196,7 @@ def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary |
 def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if no partition of a replicated group has a quorum, else None."""
     sides = analysis.find_partitions(state, group)
-    if len(group.peers) < 2 or any(s.enough for s in sides):
+    if len(group.peers) < 2 or any(s.has_quorum for s in sides):
         return None
     largest = max((len(s.names) for s in sides), default=0)
     need = f"{group.quorum} of {len(group.peers)} replicas are needed"
@@ -219,7 +220,7 @@ def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | N
     phrases = {"down": "is down", "frozen": "is frozen", "removed": "was removed"}
     status = phrases.get(state.servers.get(former, ""), "")
     waiting = [p for p in group.peers if p != former and is_up(state, p)]
-    if 0 <= state.now - group.handed < 2:
+    if 0 <= state.now - group.transferred_at < 2:
         note = (
             f"It transferred leadership, so one of {join_names(waiting)} will request votes immediately."
             if waiting
@@ -503,7 +504,7 @@ def table(state: State) -> Table:
         keys.append("quorum" if total > 1 else "group/title")
     election = open_election(group)
     if election is not None:
-        received = len(election.knows(state.now))
+        received = len(election.list_received_votes(state.now))
         rows.append(
             [
                 "votes",
@@ -517,7 +518,7 @@ def table(state: State) -> Table:
                 f"{received} of {total}",
             ]
         )
-        keys.append(f"votes/{election.who}")
+        keys.append(f"votes/{election.candidate}")
     for blocked, reason in find_blocked_groups(state, group):
         term, last, commit = format_int(blocked.term), format_int(blocked.last), format_int(blocked.commit)
         rows.append([blocked.title, reason, term, last, commit, "", "", "", ""])
@@ -527,14 +528,14 @@ def table(state: State) -> Table:
 
 def _format_quorum(state: State, group: Group) -> str:
     """Return "available" if some partition of the group has a quorum, otherwise "lost"."""
-    return "available" if any(s.enough for s in analysis.find_partitions(state, group)) else "lost"
+    return "available" if any(s.has_quorum for s in analysis.find_partitions(state, group)) else "lost"
 
 
 def _format_votes(election: Election) -> str:
     """Return an election's candidate and each voter's answer, e.g. "n1 requests votes, n2 voted yes"."""
-    parts = [f"{election.who} requests votes"]
+    parts = [f"{election.candidate} requests votes"]
     for name, answer in election.answers.items():
-        parts.append(f"{name} {format_vote(answer.ok, answer.asked)}")
+        parts.append(f"{name} {format_vote(answer.ok, answer.requested_at)}")
     return ", ".join(parts)
 
 

@@ -92,7 +92,7 @@ class Wires:
                 pen.path(f"{i}", line_path(end, stop), "edge ink3 none")
         elif not (is_up(state, a) and is_up(state, b)):
             pen.path("0", line_path(p, q), "edge line none")
-        elif link is not None and link.laid and not link.connected:
+        elif link is not None and link.was_connected and not link.connected:
             pen.path("0", line_path(p, q), "edge ink3 dots none")
         elif self.carries_votes(a, b):
             for i, (x, y) in enumerate(((a, b), (b, a))):
@@ -110,7 +110,7 @@ class Wires:
     def carries_votes(self, a: str, b: str) -> bool:
         """Return whether `a` or `b` is the candidate of a running election."""
         election = open_election(self.group)
-        return election is not None and election.who in (a, b)
+        return election is not None and election.candidate in (a, b)
 
     # --- walls -----------------------------------------------------------------------------------
 
@@ -264,17 +264,17 @@ class Wires:
         live = self.state.mode == "live"
         newest: dict[tuple[str, str, bool], Message] = {}
         senders: set[str] = set()  # servers that sent a later message
-        for m in reversed(self.group.flown):
+        for m in reversed(self.group.recent_messages):
             later_senders, senders = senders, senders | {m.a}
-            if self.state.now - max(m.t, m.comes) > VISIBLE_TIME or m.a not in self.plan.places:
+            if self.state.now - max(m.t, m.arrives_at) > VISIBLE_TIME or m.a not in self.plan.places:
                 continue
             if m.b not in self.plan.places or (m.what == "propose" and not live):
                 continue
-            if not live and (m.answered or (not m.asks and m.b in later_senders)):
+            if not live and (m.answered or (not m.is_request and m.b in later_senders)):
                 continue  # it arrived, and the receiver has already reacted
-            if not live and m.comes < 0 and link_key(m.a, m.b) in self.wall_by_link:
+            if not live and m.arrives_at < 0 and link_key(m.a, m.b) in self.wall_by_link:
                 continue  # drawn as a cross instead
-            key = (m.a, m.b, m.asks and live)
+            key = (m.a, m.b, m.is_request and live)
             newest.setdefault(key, m)
         return sorted(newest.values(), key=lambda m: m.n)
 
@@ -294,10 +294,10 @@ class Wires:
             return marks
         for m in self.visible_messages():
             if m.what in ("vote", "voted") and link_key(m.a, m.b) not in self.wall_by_link:
-                text = f"vote for {m.a}, term {m.term}?" if m.asks else "granted" if m.ok else "refused"
+                text = f"vote for {m.a}, term {m.term}?" if m.is_request else "granted" if m.ok else "refused"
                 p, q = link_ends(self.plan, m.a, m.b, LANE_OFFSET + 3)
                 marks += self.place_beside(
-                    f"says/{m.a}>{m.b}/{m.what}", text, "t12" if m.asks else "t12 w6", p, q
+                    f"says/{m.a}>{m.b}/{m.what}", text, "t12" if m.is_request else "t12 w6", p, q
                 )
         return marks
 
@@ -328,20 +328,20 @@ class Wires:
         wall = self.wall_by_link.get(link_key(m.a, m.b))
         side = 0.0 if wall is not None else LANE_OFFSET + (3 if voting else 0)
         p, q = link_ends(self.plan, m.a, m.b, side)
-        slow = m.comes > m.t + 0.05
+        slow = m.arrives_at > m.t + 0.05
         stop = 1.0
-        if wall is not None and m.comes < 0:
+        if wall is not None and m.arrives_at < 0:
             end = point_before(p, wall.crossing(m.a, m.b), WALL_MARGIN)
             stop = math.dist(p, end) / (math.dist(p, q) or 1.0)
-        progress = 1.0 if live else 0.62 if m.asks else 0.5
-        if m.comes < 0:
+        progress = 1.0 if live else 0.62 if m.is_request else 0.5
+        if m.arrives_at < 0:
             progress = stop
         elif slow and not live:
-            progress = min(1.0, max(0.0, (self.state.now - m.t) / (m.comes - m.t)))
+            progress = min(1.0, max(0.0, (self.state.now - m.t) / (m.arrives_at - m.t)))
         x, y = p[0] + (q[0] - p[0]) * progress, p[1] + (q[1] - p[1]) * progress
         heartbeat = m.what == "append" and not m.entries
         classes, sign, r = "flight fill", "", 8.0
-        if not m.asks:
+        if not m.is_request:
             classes = "flight edge base-ground" if m.ok else "dead edge base-ground"
             sign, r = ("+" if m.ok else "−"), 7.0
         elif heartbeat or m.what == "propose":
@@ -352,7 +352,7 @@ class Wires:
             sign = str(m.entries) if m.entries < 100 else ""
         if m.count > 1:
             sign = str(m.count) if m.count < 100 else "…"
-        if m.comes < 0 and wall is None and m.asks:
+        if m.arrives_at < 0 and wall is None and m.is_request:
             classes, sign = "flight edge base-ground", "?"
         return Flight(
             key=f"rpc/{self.group.name}/{m.n}",
@@ -360,14 +360,14 @@ class Wires:
             x=round(x, 2),
             y=round(y, 2),
             t0=round(m.t, 4),
-            t1=round(m.comes, 4) if m.comes >= 0 else None,
-            end="delivered" if m.comes >= 0 else "lost" if wall is not None else "open",
+            t1=round(m.arrives_at, 4) if m.arrives_at >= 0 else None,
+            end="delivered" if m.arrives_at >= 0 else "lost" if wall is not None else "open",
             stop=round(stop, 3),
             r=r,
-            classes=classes + (" inferred" if m.guess else ""),
+            classes=classes + (" inferred" if m.is_inferred else ""),
             title=describe_message(m),
             sign=sign,
-            delay=0.0 if m.asks else 1.0,
+            delay=0.0 if m.is_request else 1.0,
             group=f"rpc/{self.group.name}/{m.to or m.n}",
             exact=slow,
         )
@@ -383,7 +383,7 @@ def describe_link(group: Group, a: str, b: str, link: Wire | None) -> str:
         "held": "is held: the connection stays open, but no data passes",
         "delayed": f"is delayed by {link.delay:g} s in each direction",
     }[link.state]
-    if link.state == "open" and link.laid and not link.connected:
+    if link.state == "open" and link.was_connected and not link.connected:
         status = "is open but not currently connected"
     lost = [
         f" Lost from {x} to {y}: {format_lost(counts)}."

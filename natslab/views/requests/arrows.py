@@ -90,7 +90,7 @@ class Arrows:
         marks: list[Mark] = []
         with_labels = sum(role == "responder" for role, _ in self.lines.places) <= 3
         for responder, leg in r.legs.items():
-            if responder in self.lines.hidden or not leg.got:
+            if responder in self.lines.hidden or not leg.received_at:
                 continue
             sent = [(i, x) for i, x in enumerate(r.replies) if x.by == responder and f"rep {i}" in nodes]
             a = nodes[f"got {responder}"]

@@ -136,7 +136,7 @@ class Lifelines:
         clients: dict[str, None] = {}
         for r in self.shown:
             used = [leg.queue for leg in r.legs.values() if leg.queue]
-            for client, queue in r.among.items():
+            for client, queue in r.subscribers.items():
                 if queue in used and queue:
                     clients[client] = None
                     self.queues[client] = f"{queue}\n{r.subject}"

@@ -41,7 +41,7 @@ def draw(state: State) -> Scene:
 
 def _controls(state: State) -> list[Action]:
     """Return buttons that send a new request to each of the three most recent subjects."""
-    subjects = dict.fromkeys(r.subject for r in reversed(state.asked.values()))
+    subjects = dict.fromkeys(r.subject for r in reversed(state.requests_by_id.values()))
     return [Action(command("nats request", s, ""), f"Request {short_name(s, 24)}") for s in [*subjects][:3]]
 
 
@@ -192,8 +192,9 @@ class _Canvas:
                 return f"{self.x(band.request, node.line):.2f} {node.y:.2f}"
 
             common: dict[str, Any] = {"x": x0, "y": y0, "r": 6, "group": f"req/{r.id}", "message": r.id}
-            legs = [(leg.who, f"M{coords('ask')}L{coords('in')}L{coords(f'got {leg.who}')}", leg.got or None)
-                    for leg in r.legs.values() if leg.who not in self.lines.hidden]  # fmt: skip
+            legs = [(leg.client, f"M{coords('ask')}L{coords('in')}L{coords(f'got {leg.client}')}",
+                     leg.received_at or None)
+                    for leg in r.legs.values() if leg.client not in self.lines.hidden]  # fmt: skip
             if not legs:
                 legs = [(self.lines.server, f"M{coords('ask')}L{coords('in')}", nodes["in"].t)]
             for client, d, t1 in legs:
@@ -209,8 +210,8 @@ class _Canvas:
                     Flight(
                         key=f"fly/{r.id}/{i}@{r.requester}",
                         d=f"{begin}{coords(f'back {i}')}L{coords(f'came {i}')}",
-                        t0=reply.sent or reply.came,
-                        t1=reply.came,
+                        t0=reply.sent or reply.received_at,
+                        t1=reply.received_at,
                         delay=0.5,
                         end="delivered" if fate == "answer" else "late",
                         classes="done fill" if fate == "answer" else "flight fill",

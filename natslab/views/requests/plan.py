@@ -24,7 +24,7 @@ def split_requests(state: State) -> tuple[list[Request], list[tuple[str, str, in
     Beyond MAX_OLDER entries, older requests are counted per outcome under the subject "".
     """
     requests, drawn = state.requests, MAX_DRAWN if state.detail else 1
-    counts = Counter(state.past)
+    counts = Counter(state.evicted_counts)
     counts.update(f"{r.outcome}\n{r.subject}" for r in requests[:-drawn])
     kinds = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
     older: list[tuple[str, str, int]] = []
@@ -75,24 +75,24 @@ def build_band(request: Request, now: float) -> Band:
 
     add_node("ask", r.t, "requester", label=True)
     first = min(
-        [t for leg in r.legs.values() for t in (leg.out, leg.got) if t]
+        [t for leg in r.legs.values() for t in (leg.out, leg.received_at) if t]
         + [r.refused or r.ended or r.t + 0.001]
     )
     add_node("in", r.server or (r.t + first) / 2, "server", "ask")
     add_hop("ask", "in")
     for client, leg in r.legs.items():
-        add_node(f"got {client}", leg.got or leg.out, client, "in")
+        add_node(f"got {client}", leg.received_at or leg.out, client, "in")
         add_hop("in", f"got {client}")
     for i, reply in enumerate(r.replies):
         cause = f"got {reply.by}" if reply.by in r.legs else "in"
-        last = reply.came or r.ended or now
+        last = reply.received_at or r.ended or now
         if reply.by:
             add_node(f"rep {i}", reply.sent or max(band.nodes[cause].t, last - 0.0004), reply.by, cause)
         between = reply.server or (max(band.nodes[cause].t, reply.sent) + last) / 2
         add_node(f"back {i}", between, "server", f"rep {i}" if reply.by else "in", True)
         if reply.by:
             add_hop(f"rep {i}", f"back {i}")
-        if reply.came or (r.ended and not r.server):
+        if reply.received_at or (r.ended and not r.server):
             add_node(f"came {i}", last, "requester", f"back {i}", True)
             add_hop(f"back {i}", f"came {i}")
     if r.outcome == "no responders":

@@ -24,12 +24,12 @@ INTERNAL_PREFIXES = ("_NATSLAB.", "$JS.", "$SYS.", "$NRG.")
 
 
 class Leg(msgspec.Struct, omit_defaults=True):
-    """The delivery of a request from the server to one client, `who`."""
+    """The delivery of a request from the server to one client, `client`."""
 
-    who: str
+    client: str
     queue: str = ""
     out: float = 0.0  # when the server sent it
-    got: float = 0.0  # when the client received it
+    received_at: float = 0.0  # when the client received it
 
 
 class Reply(msgspec.Struct, omit_defaults=True):
@@ -39,7 +39,7 @@ class Reply(msgspec.Struct, omit_defaults=True):
     by: str = ""
     sent: float = 0.0
     server: float = 0.0  # when it reached the server
-    came: float = 0.0  # when the requester received it
+    received_at: float = 0.0  # when the requester received it
     is_from_server: bool = False  # no client can have sent it
 
 
@@ -55,7 +55,7 @@ class Request(msgspec.Struct, omit_defaults=True):
     deadline: float  # its timeout in seconds; 0 for a program's request
     server: float = 0.0  # when it reached the server
     place: str = ""  # that server's name
-    among: dict[str, str] = {}  # subscribers at that time: client -> queue group or ""
+    subscribers: dict[str, str] = {}  # subscribers at that time: client -> queue group or ""
     legs: dict[str, Leg] = {}
     replies: list[Reply] = []
     more: int = 0  # replies that are only counted
@@ -77,7 +77,7 @@ class Request(msgspec.Struct, omit_defaults=True):
     @property
     def fates(self) -> list[str]:
         """What became of each reply, in order: "answer", "late", "discarded", or "" while in transit."""
-        came = sorted((r.came, i) for i, r in enumerate(self.replies) if r.came)
+        came = sorted((r.received_at, i) for i, r in enumerate(self.replies) if r.received_at)
         taken = {i for _, i in came[: self.count if self.ended else len(came)]}
         rest = {"timeout": "late", "waiting": ""}.get(self.outcome, "discarded")
         return ["answer" if i in taken else rest for i in range(len(self.replies))]
@@ -100,13 +100,17 @@ class Request(msgspec.Struct, omit_defaults=True):
     @property
     def by(self) -> str:
         """The label of the client whose reply was accepted first; "" if there is none or it is unknown."""
-        taken = [(r.came, r.by) for r, fate in zip(self.replies, self.fates, strict=True) if fate == "answer"]
+        taken = [
+            (r.received_at, r.by)
+            for r, fate in zip(self.replies, self.fates, strict=True)
+            if fate == "answer"
+        ]
         return min(taken)[1] if taken else ""
 
     @property
     def is_answered_by_server(self) -> bool:
         """Whether the first reply that the requester accepted came from the server or a stream."""
-        first = min((r for r in self.replies if r.came), key=lambda r: r.came, default=None)
+        first = min((r for r in self.replies if r.received_at), key=lambda r: r.received_at, default=None)
         return bool(self.answers and first and first.is_from_server)
 
 
@@ -114,28 +118,30 @@ class State(ViewState, kw_only=True):
     """The state of the requests view: the lab's requests, or those whose subject or sender `of` names."""
 
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
-    asked: dict[str, Request] = {}  # the newest, by id
+    requests_by_id: dict[str, Request] = {}  # the newest, by id
     of_inbox: dict[str, str] = {}  # inbox, or id of a reply -> id of the request
     subs: dict[str, tuple[str, str, str]] = {}  # "client/sid" -> client, pattern, queue
     streams: dict[str, list[str]] = {}  # the subjects of those that send PubAcks
     total: int = 0
-    past: dict[str, int] = {}  # outcome and subject, joined by a newline -> number of evicted requests
-    strangers: bool = False  # external clients have connected; their requests are not seen
+    evicted_counts: dict[
+        str, int
+    ] = {}  # outcome and subject, joined by a newline -> number of evicted requests
+    has_external_clients: bool = False  # external clients have connected; their requests are not seen
     has_program: bool = False  # a program has sent a request, whose timeout is unknown
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
 
     @property
     def requests(self) -> list[Request]:
         """The newest requests, oldest first."""
-        return list(self.asked.values())
+        return list(self.requests_by_id.values())
 
     @property
     def outcomes(self) -> dict[str, int]:
         """The number of requests per outcome, including those that are no longer stored."""
         counts: Counter[str] = Counter()
-        for kind, n in self.past.items():
+        for kind, n in self.evicted_counts.items():
             counts[kind.partition("\n")[0]] += n
-        counts.update(r.outcome for r in self.asked.values())
+        counts.update(r.outcome for r in self.requests_by_id.values())
         return {outcome: counts[outcome] for outcome in OUTCOMES if counts[outcome]}
 
     def name_outcome(self, outcome: str) -> str:
@@ -169,7 +175,7 @@ def fold(state: State, event: Event) -> None:
     fold_common(state, event)
     if not state.is_attached:
         state.unobserved.fold(event)
-        state.strangers = bool(state.unobserved)
+        state.has_external_clients = bool(state.unobserved)
     if state.is_attached:
         state.traffic.fold(event)
     elif isinstance(event, Pub):
@@ -189,7 +195,7 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Conn) and event.state == "closed":
         for key in [k for k, sub in state.subs.items() if sub[0] == event.client]:
             del state.subs[key]
-        for request in state.asked.values():
+        for request in state.requests_by_id.values():
             if request.requester == event.client and request.outcome == "waiting":
                 request.outcome, request.ended = "abandoned", event.t
 
@@ -219,7 +225,7 @@ def _on_pub(state: State, event: Pub) -> None:
     Both are indexed in `of_inbox`; replies beyond MAX_REPLIES are only counted. A new request raises `total`
     and evicts the oldest beyond MAX_REQUESTS. Dry runs and requests outside the filters are ignored.
     """
-    request = state.asked.get(state.of_inbox.get(event.subject, ""))
+    request = state.requests_by_id.get(state.of_inbox.get(event.subject, ""))
     if request is not None:
         request.has_untraced_reply |= not event.traced
         if len(request.replies) < MAX_REPLIES:
@@ -243,7 +249,7 @@ def _on_pub(state: State, event: Pub) -> None:
     )
     state.total += 1
     state.has_program |= event.timeout < 0
-    state.asked[event.id] = Request(
+    state.requests_by_id[event.id] = Request(
         id=event.id,
         n=state.total,
         subject=event.subject,
@@ -251,26 +257,26 @@ def _on_pub(state: State, event: Pub) -> None:
         inbox=event.reply,
         t=event.t,
         deadline=max(0.0, event.timeout),
-        among=among,
+        subscribers=among,
         captured_by=next(streams, ""),
     )
     state.of_inbox[event.reply] = event.id
-    if len(state.asked) > MAX_REQUESTS:
-        _evict(state, next(iter(state.asked.values())))
+    if len(state.requests_by_id) > MAX_REQUESTS:
+        _evict(state, next(iter(state.requests_by_id.values())))
 
 
 def _evict(state: State, request: Request) -> None:
-    """Remove a request from `asked` and `of_inbox`, keeping a count of its outcome and subject in `past`.
+    """Remove a request from `requests_by_id` and `of_inbox`, and count it in `evicted_counts`.
 
     Beyond MAX_KINDS entries, a new subject is counted under the outcome alone.
     """
-    del state.asked[request.id]
+    del state.requests_by_id[request.id]
     for name in [request.inbox, *(reply.id for reply in request.replies)]:
         state.of_inbox.pop(name, None)
     kind = f"{request.outcome}\n{request.subject}"
-    if kind not in state.past and len(state.past) >= MAX_KINDS:
+    if kind not in state.evicted_counts and len(state.evicted_counts) >= MAX_KINDS:
         kind = f"{request.outcome}\n"
-    state.past[kind] = state.past.get(kind, 0) + 1
+    state.evicted_counts[kind] = state.evicted_counts.get(kind, 0) + 1
 
 
 def _on_recv(state: State, event: Recv) -> None:
@@ -279,12 +285,12 @@ def _on_recv(state: State, event: Recv) -> None:
     A Leg or Reply that is not known yet is added to the request. Other messages are ignored.
     """
     # A request that a stream stores is not traced, so only its inbox identifies it.
-    asked = state.asked.get(event.id or state.of_inbox.get(event.reply, ""))
+    asked = state.requests_by_id.get(event.id or state.of_inbox.get(event.reply, ""))
     if asked and (event.id or asked.captured_by) and event.subject not in (asked.inbox, *asked.others):
-        leg = asked.legs.setdefault(event.client, Leg(who=event.client, queue=event.queue))
-        leg.got = leg.got or event.t
+        leg = asked.legs.setdefault(event.client, Leg(client=event.client, queue=event.queue))
+        leg.received_at = leg.received_at or event.t
         leg.queue = leg.queue or event.queue
-    request = state.asked.get(state.of_inbox.get(event.subject, ""))
+    request = state.requests_by_id.get(state.of_inbox.get(event.subject, ""))
     if request is None or event.client != request.requester:
         return
     if event.status == "503":
@@ -295,12 +301,14 @@ def _on_recv(state: State, event: Recv) -> None:
     reply = next((r for r in request.replies if r.id == id), None) if id else None
     if reply is None and len(request.replies) < MAX_REPLIES:
         # An external reply: if exactly one receiver has not replied yet, attribute it to that one.
-        silent = [leg.who for leg in request.legs.values() if leg.who not in {r.by for r in request.replies}]
+        silent = [
+            leg.client for leg in request.legs.values() if leg.client not in {r.by for r in request.replies}
+        ]
         reply = Reply(id=id, by=silent[0] if len(silent) == 1 and not request.captured_by else "")
-        reply.is_from_server = not (event.id or state.strangers or request.has_untraced_reply)
+        reply.is_from_server = not (event.id or state.has_external_clients or request.has_untraced_reply)
         request.replies.append(reply)
     if reply is not None:
-        reply.came = reply.came or event.t
+        reply.received_at = reply.received_at or event.t
 
 
 def _on_hop(state: State, event: Hop) -> None:
@@ -308,9 +316,9 @@ def _on_hop(state: State, event: Hop) -> None:
 
     If a client reused the request's trace header on another subject, that is added to `request.others`.
     """
-    request = state.asked.get(event.id)
+    request = state.requests_by_id.get(event.id)
     if request is None:
-        request = state.asked.get(state.of_inbox.get(event.id, ""))
+        request = state.requests_by_id.get(state.of_inbox.get(event.id, ""))
         if request is not None and event.step == "in":
             for reply in request.replies:
                 if reply.id == event.id:
@@ -323,7 +331,7 @@ def _on_hop(state: State, event: Hop) -> None:
         if event.subject in request.others:
             return
         client = event.client or f"cid {event.cid}"
-        leg = request.legs.setdefault(client, Leg(who=client))
+        leg = request.legs.setdefault(client, Leg(client=client))
         leg.out, leg.queue = leg.out or event.t, event.queue or leg.queue
 
 
@@ -344,7 +352,7 @@ def _on_forwarded(request: Request, event: Hop) -> None:
 
 def _on_end(state: State, event: End) -> None:
     """Set a request's outcome, end time, error, reply count and duration; ignore other End events."""
-    request = state.asked.get(event.id)
+    request = state.requests_by_id.get(event.id)
     if request is not None and event.of == "request":
         request.outcome, request.ended = event.outcome, event.t
         request.error = event.error

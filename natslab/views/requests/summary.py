@@ -50,9 +50,9 @@ def describe(state: State) -> tuple[str, str]:
         return _describe_empty(state)
     parts = [f"{n} {state.name_outcome(outcome)}" for outcome, n in state.outcomes.items()]
     note = _note(state)
-    if any(_may_have_timed_out(r) for r in state.asked.values()):
+    if any(_may_have_timed_out(r) for r in state.requests_by_id.values()):
         note = "natslab cannot see when a program stops waiting, so its request may have timed out."
-    elif state.strangers:
+    elif state.has_external_clients:
         note = join_note(["Only requests from the lab's clients and programs are shown.", note])
     if state.total == 1 and state.has_program and state.requests and state.requests[0].replies[1:]:
         return _describe_newest(state), note
@@ -75,7 +75,9 @@ def latency_of(r: Request) -> float:
     if r.outcome == "no responders" and r.refused:
         return r.refused - r.t
     arrivals = sorted(
-        x.came for x, fate in zip(r.replies, r.fates, strict=True) if fate == "answer" and x.came
+        x.received_at
+        for x, fate in zip(r.replies, r.fates, strict=True)
+        if fate == "answer" and x.received_at
     )
     if r.outcome in ("answered", "error") and arrivals:
         return arrivals[-1] - r.t
@@ -94,7 +96,7 @@ def timed_headline(state: State) -> str:
     parts = []
     for outcome, n in state.outcomes.items():
         text = state.name_outcome(outcome)
-        latencies = [latency_of(r) for r in state.asked.values() if r.outcome == outcome]
+        latencies = [latency_of(r) for r in state.requests_by_id.values() if r.outcome == outcome]
         if outcome == "answered" and len(latencies) == n:
             low, high = format_latency(min(latencies)), format_latency(max(latencies))
             if low == high:
@@ -164,7 +166,7 @@ def _note(state: State) -> str:
         text, legs = f"Only the first reply is used, so {replies} discarded.", requests[-1].legs
         return join_note([text, f"The {len(legs)} responders share no queue group." * (len(legs) > 1)])
     queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
-    has_choice = state.detail or any(len(r.among) > 1 for r in requests)
+    has_choice = state.detail or any(len(r.subscribers) > 1 for r in requests)
     if has_choice and len(queues) == 1 and all(leg.queue for r in requests for leg in r.legs.values()):
         return f"Each request goes to one member of the queue group {short_name(next(iter(queues)))}."
     if not state.detail and requests and requests[-1].outcome == "answered" and requests[-1].by:
@@ -238,7 +240,7 @@ def describe_outcome(r: Request) -> tuple[str, str]:
         return f"{r.answers} replies in {took}", f"the first from {by}" if by else ""
     if r.outcome == "answered":
         queue = r.legs[r.by].queue if r.by in r.legs else ""
-        rivals = sum(q == queue for q in r.among.values()) if queue else len(r.legs)
+        rivals = sum(q == queue for q in r.subscribers.values()) if queue else len(r.legs)
         reason = f"from {by}" if by else ""
         if r.by and rivals > 1:
             reason += (
@@ -249,7 +251,7 @@ def describe_outcome(r: Request) -> tuple[str, str]:
         return f"failed in {took}", short_name(f"{by}: {r.error}" if by else r.error, 44)
     if r.outcome == "no responders":
         return f"failed in {took}", "no responders"
-    receivers = [leg.who for leg in r.legs.values()]
+    receivers = [leg.client for leg in r.legs.values()]
     receiver = short_name(receivers[0], 14) if len(receivers) == 1 else f"{len(receivers)} responders"
     if r.outcome == "timeout":
         headline = f"timed out after {took}"
@@ -273,7 +275,7 @@ def describe_outcome(r: Request) -> tuple[str, str]:
 
 def step(state: State) -> str:
     """Return how far the newest request has come; "" without one."""
-    request = next(reversed(state.asked.values()), None)
+    request = next(reversed(state.requests_by_id.values()), None)
     if request is None:
         return ""
     if request.late:
@@ -285,7 +287,7 @@ def step(state: State) -> str:
 
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is a step of the replay: a request, its outcome or a fault."""
-    requests = state.asked.values()
+    requests = state.requests_by_id.values()
     if observation.kind in ("requested", "replied", "late reply", "timeout", "no responders", "error reply"):
         return any(request.subject in observation.subjects for request in reversed(requests))
     return bool(requests) and is_fault(

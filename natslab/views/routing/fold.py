@@ -118,7 +118,7 @@ def _on_sub(state: State, event: Sub) -> None:
         return
     if existing is not None:
         _remove_sub(state, existing)
-        existing.was = existing.spans[-1][1]
+        existing.previously_closed = existing.spans[-1][1]
         if existing.key in state.subs:
             _remove_sub(state, state.subs[existing.key])
         _add_sub(state, existing)
@@ -133,7 +133,7 @@ def _on_sub(state: State, event: Sub) -> None:
             subject=event.subject,
             queue=event.queue,
             limit=event.limit,
-            told=placeholder.told if placeholder else 0,
+            traced_count=placeholder.traced_count if placeholder else 0,
             is_external=state.is_attached or event.source == "monitor",
             spans=[(placeholder.spans[0][0] if placeholder else event.n, 0)],
             since=event.t,
@@ -149,18 +149,18 @@ def _note_change(state: State, key: str, pattern: str) -> None:
 
 
 def _add_sub(state: State, sub: Subscription) -> None:
-    """Add a subscription to `state.subs` and to the `state.asked` index."""
+    """Add a subscription to `state.subs` and to the `state.keys_by_interest` index."""
     state.subs[sub.key] = sub
-    state.asked.setdefault(f"{sub.client} {sub.subject} {sub.queue}", []).append(sub.key)
+    state.keys_by_interest.setdefault(f"{sub.client} {sub.subject} {sub.queue}", []).append(sub.key)
 
 
 def _remove_sub(state: State, sub: Subscription) -> None:
-    """Remove a subscription from `state.subs` and from the `state.asked` index."""
+    """Remove a subscription from `state.subs` and from the `state.keys_by_interest` index."""
     del state.subs[sub.key]
     index_key = f"{sub.client} {sub.subject} {sub.queue}"
-    state.asked[index_key].remove(sub.key)
-    if not state.asked[index_key]:
-        del state.asked[index_key]
+    state.keys_by_interest[index_key].remove(sub.key)
+    if not state.keys_by_interest[index_key]:
+        del state.keys_by_interest[index_key]
 
 
 def _close(state: State, sub: Subscription, n: int) -> None:
@@ -179,8 +179,8 @@ def _on_conn(state: State, event: Conn) -> None:
         state.accounts[event.client] = event.account
     if event.place and event.state == "open":
         state.places[event.client] = event.place
-    if event.state == "open" and not event.no and event.client not in state.strangers:
-        state.strangers.append(event.client)
+    if event.state == "open" and not event.no and event.client not in state.external_clients:
+        state.external_clients.append(event.client)
     for sub in state.subs.values():
         if sub.client != event.client:
             continue
@@ -201,8 +201,8 @@ def _on_conn(state: State, event: Conn) -> None:
     if event.state == "closed":
         state.accounts.pop(event.client, None)
         state.places.pop(event.client, None)
-        if event.client in state.strangers:
-            state.strangers.remove(event.client)
+        if event.client in state.external_clients:
+            state.external_clients.remove(event.client)
             state.mqtt = [client for client in state.mqtt if client != event.client]
             state.websockets = [client for client in state.websockets if client != event.client]
 
@@ -296,7 +296,7 @@ def _on_hop(state: State, event: Hop) -> None:
     if is_delivery(event):
         message.deliveries += 1
         index_key = f"{event.client} {event.sub} {event.queue}"
-        keys = state.asked.get(index_key, [])
+        keys = state.keys_by_interest.get(index_key, [])
         # A trace can come long after its subscription ended; the client has counted that delivery already.
         if not keys and index_key not in state.forgotten and (state.is_attached or len(state.subs) < 1000):
             # An external client, known only from the trace.
@@ -310,7 +310,7 @@ def _on_hop(state: State, event: Hop) -> None:
             )
             _add_sub(state, placeholder)
             keys = [placeholder.key]
-        active = [key for key in keys if state.subs[key].there(message.n)] or keys
+        active = [key for key in keys if state.subs[key].is_active_at(message.n)] or keys
         if len(active) == 1 and not message.dry:
             # The trace cannot distinguish identical subscriptions, so count only a unique match.
             _count_received(state, event.client, state.subs[active[0]], traced=1)
@@ -324,7 +324,7 @@ def _count_in_flight(state: State, message: Message, hop: Hop, subs: list[Subscr
     if hop.queue and len(waiting) < len(subs):
         return
     for sub in waiting:
-        is_counted = sub.is_external or hop.t <= sub.run_t  # a later batch may include it
+        is_counted = sub.is_external or hop.t <= sub.run_at  # a later batch may include it
         if sub.open and not is_counted and not state.hides(sub.subject):
             _set_in_flight(state, sub, [*sub.in_flight[-MAX_IN_FLIGHT:], hop.id])
             return
@@ -340,7 +340,7 @@ def _set_in_flight(state: State, sub: Subscription, ids: list[str]) -> None:
 def _land(state: State, sub: Subscription, id: str = "", count: int = 1) -> None:
     """End the flight of the message `id` that a subscription has reported, or of its oldest `count`."""
     # A trace does not say which of a client's identical queue members was chosen.
-    twins = state.asked[f"{sub.client} {sub.subject} {sub.queue}"] if sub.queue else [sub.key]
+    twins = state.keys_by_interest[f"{sub.client} {sub.subject} {sub.queue}"] if sub.queue else [sub.key]
     for twin in (state.subs[key] for key in twins):
         if not id:
             _set_in_flight(state, twin, twin.in_flight[count:])
@@ -361,7 +361,7 @@ def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
         sub.subject
         for sub in state.subs.values()
         if (sub.client, sub.queue) == (hop.client, hop.queue)
-        and sub.there(message.n)
+        and sub.is_active_at(message.n)
         and matches(sub.subject, crossing.to)
     ]
     return msgspec.structs.replace(hop, sub=min(patterns, key=served.count, default=hop.sub))
@@ -397,7 +397,7 @@ def _expire_pending(state: State, t: float) -> None:
     if t - message.t > TRACE_TIMEOUT:
         del state.pending[message.id]
         if message.hops:
-            message.torn = True
+            message.is_trace_incomplete = True
             _finish(state, message)
 
 
@@ -423,7 +423,7 @@ def _extend_series(state: State, message: Message) -> None:
     """Count a message in `state.series`. One whose receivers are not all known ends the series."""
     if (
         message.dry
-        or message.torn
+        or message.is_trace_incomplete
         or state.mqtt
         or len(message.hops) >= state.most_hops
         or not message.verdict
@@ -528,7 +528,7 @@ def _is_unreported(state: State, sub: Subscription, event: Recv) -> bool:
     """Return whether the view shows a received message's subject, but the current burst cannot explain it."""
     if event.reply.startswith("$JS.ACK.") or not matches(sub.subject, event.subject):
         return False  # a consumer delivered it from a stream
-    if not state.wants(event.subject) or event.t - state.rush <= GAP:
+    if not state.wants(event.subject) or event.t - state.last_batch_at <= GAP:
         return False
     burst = state.burst
     if sub.burst > burst.count and event.t - burst.t > GAP:
@@ -571,13 +571,13 @@ def _count_received(
     after = got + bulk
     if sub is not None:
         before = sub.received
-        sub.told += traced
-        sub.got += got
+        sub.traced_count += traced
+        sub.reported_count += got
         sub.bulk += bulk
         sub.burst += bulk
         if bulk:
-            sub.run = bulk if t - sub.run_t > GAP else sub.run + bulk
-            sub.run_t = t
+            sub.run = bulk if t - sub.run_at > GAP else sub.run + bulk
+            sub.run_at = t
         after = sub.received
     state.received[client] = state.received.get(client, 0) + after - before
 
@@ -585,7 +585,8 @@ def _count_received(
 def _on_many(state: State, event: Many) -> None:
     """Count a batch of untraced published or received messages, as part of the current burst.
 
-    After a pause a new burst starts. A received batch also sets `state.rush`. Hidden subjects are ignored.
+    After a pause a new burst starts. A received batch also sets `state.last_batch_at`.
+    Hidden subjects are ignored.
     """
     if event.way == "recv":
         sub = state.subs.get(f"sub/{event.client}/{event.sid}")
@@ -593,7 +594,7 @@ def _on_many(state: State, event: Many) -> None:
             return
         if event.t - state.burst.t > GAP:
             _extend_burst(state, event)
-        state.rush = event.t
+        state.last_batch_at = event.t
         if sub is not None:
             _land(state, sub, count=event.count)
         if sub is not None and sub.key in state.arrival.copies and event.t - state.arrival.t <= GAP:
@@ -619,7 +620,7 @@ def _extend_burst(state: State, event: Base) -> None:
         state.burst = Burst()
         for sub in state.subs.values():
             # Receivers report at once but a publisher only when done, so their counts can come first.
-            sub.burst = sub.run if event.t - sub.run_t <= GAP else 0
+            sub.burst = sub.run if event.t - sub.run_at <= GAP else 0
     state.burst.n, state.burst.t = event.n, max(event.t, state.burst.t)
 
 
@@ -662,7 +663,7 @@ def _on_snapshot(state: State, event: Snap) -> None:
             if client in state.places:
                 # A client with its own credentials does not know its account; connz omits "A".
                 state.accounts[client] = str(conn.get("account", "A"))
-            if client in state.strangers:
+            if client in state.external_clients:
                 if conn.get("type") == "mqtt" and client not in state.mqtt:
                     state.mqtt.append(client)
                 elif conn.get("type") == "websocket" and client not in state.websockets:
@@ -682,7 +683,7 @@ def _on_traffic(state: State, event: Snap) -> None:
         if sub.sid < 0:
             _close(state, sub, event.n)
         elif client and client.place == event.place and sub.open and (meter := client.meters.get(sub.sid)):
-            _count_received(state, sub.client, sub, got=meter.total - sub.got)
+            _count_received(state, sub.client, sub, got=meter.total - sub.reported_count)
     _prune_subs(state)
 
 
@@ -761,4 +762,4 @@ def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) 
     for report in subs:
         sub = state.subs.get(f"sub/{client}/{numeric_sid(report.get('sid'))}")
         if sub is not None and not state.hides(sub.subject):
-            _count_received(state, client, sub, got=int(report.get("msgs", 0)) - sub.got)
+            _count_received(state, client, sub, got=int(report.get("msgs", 0)) - sub.reported_count)

@@ -19,7 +19,7 @@ def dot(state: State) -> str:
         graph.edge(a, b, **{"penwidth": 3} if on else {})
 
     graph.node("server", next(iter(sorted(state.servers)), "server"))
-    for name in state.speakers:
+    for name in state.shown_publishers:
         graph.node(f"pub/{name}", name, shape="plain")
         add_edge(f"pub/{name}", "server", name in active)
     for node in walk(plan.root):
@@ -32,8 +32,8 @@ def dot(state: State) -> str:
                 graph.node(
                     v.sub.key, v.sub.client + (f" ({leaf.queue})" if leaf.queue else ""), shape="plain"
                 )
-                add_edge(parent, v.sub.key, v.got)
+                add_edge(parent, v.sub.key, v.has_received)
     if plan.rest:
         graph.node("sub/more", f"{len(plan.rest)} more", shape="plain")
-        add_edge("server", "sub/more", any(v.got for v in plan.rest))
+        add_edge("server", "sub/more", any(v.has_received for v in plan.rest))
     return f"{graph}\n"

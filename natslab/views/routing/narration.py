@@ -132,8 +132,8 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     sentence, note, message = build_headline(state, shown), build_note(state, shown), shown.message
     if shown.burst is not None and shown.burst.count > 1 and not describe_untraced(state, shown, shown.burst):
         count = f"{'at least ' if shown.unknown else ''}{format_int(shown.reached)}"
-        sentence[-1] = (f" reached {count} of {pluralize(shown.there, 'subscription')}.", "")
-        subs = [v.sub for v in shown.verdicts if v.got]
+        sentence[-1] = (f" reached {count} of {pluralize(shown.existing_count, 'subscription')}.", "")
+        subs = [v.sub for v in shown.verdicts if v.has_received]
         if shown.burst.bulk and not shown.unknown and 0 < len(subs) <= MAX_NAMED:
             totals = join_names(f"{short_name(sub.client)} got {format_int(sub.received)}" for sub in subs)
             note = [(f"Since subscribing, {totals}.", "")]
@@ -154,7 +154,11 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
         else:
             pieces += _explain_verdicts(state, shown) if len(series.subjects) == 1 else []
         return [(_describe_series(series), "")], [(join_note(pieces), "")]
-    if not shown.there and message.outcome == "nobody" and not (message.torn or message.captured):
+    if (
+        not shown.existing_count
+        and message.outcome == "nobody"
+        and not (message.is_trace_incomplete or message.captured)
+    ):
         sentence = [("Nobody was subscribed to ", ""), sentence[0], (".", "")]
     reasons = list(_explain_verdicts(state, shown))
     if reasons and not shown.reached and remark.startswith("No subscription matched") and not message.reply:
@@ -186,8 +190,8 @@ def _describe_publish(message: Message) -> list[str]:
 
 def _explain_verdicts(state: State, shown: Shown) -> Iterator[str]:
     """Yield sentences on why subscriptions got or missed the shown message, the least obvious first."""
-    verdicts = [v for v in shown.verdicts if v.there]
-    receivers = {v.sub.client for v in verdicts if v.got}
+    verdicts = [v for v in shown.verdicts if v.existed]
+    receivers = {v.sub.client for v in verdicts if v.has_received}
     if not {"*", ">"}.isdisjoint(tokens(shown.subject)):
         yield "In a published subject, * and > are ordinary characters."
     for v in verdicts:
@@ -195,13 +199,13 @@ def _explain_verdicts(state: State, shown: Shown) -> Iterator[str]:
         if v.unknown and v.sub.client in state.mqtt:
             counted = f"The server counted {format_int(v.sub.received)} so far for MQTT client {name}."
             yield counted if v.sub.received else f"{name} matches too, but MQTT is not traced."
-        elif v.got and v.sub.client in state.websockets:
+        elif v.has_received and v.sub.client in state.websockets:
             yield f"{name} got it over WebSocket."
         elif "no echo" in v.reason:
             yield f"{name} connected with no_echo, so it skips its own messages."
         elif v.why and v.fail < 0 and not v.unknown:
             yield f"{name} missed it ({short_name(v.reason, 60)})."
-    served = {state.queue_of(v.sub) for v in verdicts if v.got and v.sub.queue}
+    served = {state.queue_of(v.sub) for v in verdicts if v.has_received and v.sub.queue}
     if served and sum(v.matched for v in verdicts) > 1:
         yield "Each queue group gets one copy, for one of its members."
     for v in sorted(verdicts, key=lambda v: -v.fail):
@@ -260,7 +264,7 @@ def concerns(state: State, observation: Observation) -> bool:
 
 def iter_clients(state: State) -> Iterator[str]:
     """Yield the publishers and subscribers of the view's subjects."""
-    yield from state.speakers
+    yield from state.shown_publishers
     yield from (sub.client for sub in state.readers.values())
     yield from (
         s.client for s in state.subs.values() if not state.hides(s.subject) and state.concerns(s.subject)

@@ -278,7 +278,7 @@ MAX_PUBLISHERS = 5  # publishers drawn individually
 
 def _publisher_names(state: State, shown: Shown) -> list[str]:
     """Return the publishers relevant to the view, including that of the shown message."""
-    names = state.speakers
+    names = state.shown_publishers
     unlisted = active_publishers(shown) if shown.message is not None or shown.unreported else []
     return [*names, *(name for name in unlisted if name not in names)]
 
@@ -364,7 +364,9 @@ def _draw_publishers(
                 sent = pluralize(state.sent[name], "message")
                 tooltip = f"{title} is an external client. Its server counted {sent} from it."
         else:
-            others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
+            others = [
+                p for n, p in state.publishers.items() if n not in drawn and n in state.shown_publishers
+            ]
             title, second = f"×{len(others)} more", [""]
             sent = pluralize(
                 sum(p.count for p in others), "traced message" if state.is_attached else "message"
@@ -526,7 +528,7 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     flights: list[Flight] = []
     for leaf in plan.leaves:
         for i, v in enumerate(leaf.verdicts):
-            if not v.got or v.hop is None:
+            if not v.has_received or v.hop is None:
                 continue
             y = leaf.line_y(i)
             points, rest = [*leaf.points[:-1], (plan.at.port, leaf.y)], plan.at.port - 20
@@ -597,7 +599,7 @@ def _legend(shown: Shown) -> list[Legend]:
         return [Legend("ink2 edge base-ground", "ring", "waiting", waiting)] if waiting else entries
     if message is not None and message.deliveries:
         entries.append(Legend("flight fill", "circle", "delivered", message.deliveries))
-    missed = sum(1 for v in shown.verdicts if not v.got and not v.unknown)
+    missed = sum(1 for v in shown.verdicts if not v.has_received and not v.unknown)
     if shown.burst is not None:
         entries.append(Legend("flight edge", "line", "path of counted messages"))
     for via, glyph in LINK_GLYPHS.items():

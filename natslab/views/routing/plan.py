@@ -359,7 +359,7 @@ def _trace_paths(plan: Plan) -> None:
         for leaf in node.leaves:
             leaf.points = [*points, (x, node.y), (x, leaf.y), (plan.at.port, leaf.y)]
             leaf.lights = [*lights, f"way/{leaf.key}"]
-            leaf.taken = any(v.got for v in (*leaf.verdicts, *leaf.hidden))
+            leaf.taken = any(v.has_received for v in (*leaf.verdicts, *leaf.hidden))
         taken = any(leaf.taken for leaf in node.leaves)
         for child in node.sorted_nodes():
             onward = [*points, (x, node.y), (x, child.y), (child.right, child.y)]

@@ -36,7 +36,7 @@ def _count_receipt(state: State, receipt: Receipt, event: Event) -> None:
         reader.sid, reader.spans = inbox.sid, [(event.n, 0)]
     if len(state.readers) > MAX_READERS:
         del state.readers[min(state.readers.values(), key=lambda each: each.open).key]
-    reader.got += count
+    reader.reported_count += count
     if state.hides(inbox.subject) and not consumer.reads_bucket:  # otherwise its subscription counts them
         state.received[inbox.client] = state.received.get(inbox.client, 0) + count
     burst = state.burst

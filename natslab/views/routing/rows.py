@@ -74,13 +74,13 @@ def draw_rows(plan: Plan, shown: Shown, layers: Layers) -> None:
             for i in range(leaf.lines):
                 y = leaf.line_y(i)
                 v = leaf.verdicts[i] if i < len(leaf.verdicts) else None
-                got = v.got if v else any(m.got for m in leaf.hidden)
+                got = v.has_received if v else any(m.has_received for m in leaf.hidden)
                 key = v.sub.key if v else f"{leaf.key}/more"
                 points = [(at.fan, leaf.y), (at.fan, y), (at.port, y)]
                 layers.add_path(f"way/{key}", points, got)
                 layers.foreground.append(_draw_line(leaf, v, y, at.port, at.text, at.right, has_message))
     if plan.rest:
-        hits = [v for v in plan.rest if v.got]
+        hits = [v for v in plan.rest if v.has_received]
         y = plan.rest_y
         points = [*plan.entry_points(y, bool(hits)), (at.port, y)]
         layers.add_path("way/sub/more", points, bool(hits))
@@ -211,9 +211,12 @@ def _draw_leaf_heading(leaf: Leaf, at: Coords, name: str, has_message: bool) -> 
 def _draw_row(leaf: Leaf, at: Coords, v: Verdict, has_message: bool) -> Group:
     """Return the two-line mark of a lone subscription: client, pattern, count and why it was not reached."""
     key = v.sub.key
-    strong = v.got or not has_message
+    strong = v.has_received or not has_message
     pen = Pen(key)
-    pen.add(_draw_hit_area(key, PITCH, at.right - at.port), _draw_port(key, v.got, has_message, v.differs))
+    pen.add(
+        _draw_hit_area(key, PITCH, at.right - at.port),
+        _draw_port(key, v.has_received, has_message, v.differs),
+    )
     x0 = at.text - at.port
     width = at.right - at.text
     has_reason = bool(v.why or v.note)
@@ -246,7 +249,7 @@ def _draw_line(
 ) -> Group:
     """Return the one-line mark of one of a leaf's subscriptions, or its "×n more" line if `v` is None."""
     if v is None:
-        got = any(m.got for m in leaf.hidden)
+        got = any(m.has_received for m in leaf.hidden)
         key = f"{leaf.key}/more"
         name, count = (
             f"×{format_int(len(leaf.hidden))} more",
@@ -255,7 +258,7 @@ def _draw_line(
         title = f"{pluralize(len(leaf.hidden), 'more subscription')} to {sanitize_text(leaf.pattern)}."
         details: dict[str, Any] = {"count": len(leaf.hidden)}
     else:
-        got, key, name, count = v.got, v.sub.key, v.sub.client, _format_received(v, has_message)
+        got, key, name, count = v.has_received, v.sub.key, v.sub.client, _format_received(v, has_message)
         title, details = describe_subscription(v, has_message), inspect_subscription(v)
     strong = got or not has_message
     pen = Pen(key)
@@ -284,7 +287,7 @@ def _draw_queue_group(leaf: Leaf, at: Coords, has_message: bool, layers: Layers)
     for i in range(leaf.lines):
         y = leaf.line_y(i)
         v = leaf.verdicts[i] if i < len(leaf.verdicts) else None
-        got = v.got if v else any(m.got for m in leaf.hidden)
+        got = v.has_received if v else any(m.has_received for m in leaf.hidden)
         key = v.sub.key if v else f"{leaf.key}/more"
         points = [(at.port, leaf.y), (at.hull, leaf.y), (at.hull, y), (at.member, y)]
         layers.add_path(f"way/{key}", points, got)
@@ -306,7 +309,7 @@ def describe_subscription(v: Verdict, has_message: bool) -> str:
     so_far = f"{pluralize(v.sub.received, 'message')} so far."
     if not has_message:
         return f"{lead}; {so_far}"
-    if v.got:
+    if v.has_received:
         return f"{lead} and received this message; {so_far}"
     if v.unknown:
         return f"{lead}; delivery is unknown ({sanitize_text(v.reason)}); {so_far}"

@@ -29,7 +29,7 @@ class Row(NamedTuple):
 
     key: str
     name: str
-    got: bool
+    has_received: bool
     outcome: str
     title: str
     verdict: Verdict | None = None
@@ -42,7 +42,7 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
     rows, layers = _select_rows(shown), Layers()
     pitch = min(64.0, (ROWS_BOTTOM - ROWS_TOP) // max(1, len(rows)))
     entry = [(PUBLISHER_RIGHT, ENTRY), (TRUNK, ENTRY)]
-    is_routed = any(row.got for row in rows)
+    is_routed = any(row.has_received for row in rows)
     layers.add_path("way/in", [entry[0], (SERVER, ENTRY)], bool(shown.subject))
     rows.sort(key=lambda row: bool(row.verdict and row.verdict.sub.consumer))
     centres = {row.key: ROWS_TOP + pitch * (i + 0.5) for i, row in enumerate(rows)}
@@ -52,9 +52,9 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
         stream = f"stream/{row.verdict.sub.consumer.rpartition('/')[0]}" if row.verdict else ""
         if (source := centres.get(stream)) is not None:  # out of the stream's card, and down its right side
             points = [(RIGHT, source), (RIGHT + 14, source), (RIGHT + 14, y), (RIGHT, y)]
-        layers.add_path(f"way/{row.key}", points, row.got)
+        layers.add_path(f"way/{row.key}", points, row.has_received)
         layers.foreground.append(_draw_card(state, shown, row, y, pitch - (8 if pitch > 50 else 4)))
-        if row.got:
+        if row.has_received:
             scene.flights.append(_draw_flight(shown, f"/{row.key}", points, title=row.title))
     pen = Pen("head")
     pen.label("subs", RIGHT, ROWS_TOP - 4, "subscriptions", "t12 ink2 end")
@@ -79,12 +79,12 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
     if state.mode == "live" and any(mark.actions for mark in layers.foreground):
         hint = "Click a subscription to publish a message that matches it."
         pen.add(label("hint", RIGHT, scene.height - 2.5, hint, "t12 ink3 end"))
-    empty = "none routed yet" if state.speakers else "no message yet"
+    empty = "none routed yet" if state.shown_publishers else "no message yet"
     scene.marks = [
         _draw_subject(shown, server, "none observed" if state.unobserved else empty),
         *layers.thin,
         *layers.thick,
-        _draw_publisher(shown, "–" if state.speakers else "none yet"),
+        _draw_publisher(shown, "–" if state.shown_publishers else "none yet"),
         *pen.marks,
         *layers.foreground,
     ]
@@ -108,22 +108,22 @@ def _select_rows(shown: Shown) -> list[Row]:
         for name in streams[:MAX_STREAMS]
     ]
     verdicts, room = (
-        sorted(shown.verdicts, key=lambda v: (not v.got, sub_sort_key(v.sub))),
+        sorted(shown.verdicts, key=lambda v: (not v.has_received, sub_sort_key(v.sub))),
         MAX_ROWS - len(last),
     )
     if len(verdicts) > room:
         verdicts, rest = verdicts[: room - 1], verdicts[room - 1 :]
-        name, reached = pluralize(len(rest), "more subscription"), sum(v.got for v in rest)
+        name, reached = pluralize(len(rest), "more subscription"), sum(v.has_received for v in rest)
         qualifier = "at least " if any(v.unknown for v in rest) else ""
         # A trace keeps only its first deliveries, but counts them all.
-        reached = max(reached, shown.reached - sum(v.got for v in verdicts))
+        reached = max(reached, shown.reached - sum(v.has_received for v in verdicts))
         outcome = f"{qualifier}{format_int(reached)} of them reached" if shown.subject else "waiting"
         last.insert(0, Row("sub/more", name, reached > 0, outcome, f"{name}: {outcome}."))
     return [
         Row(
             v.sub.key,
             v.sub.client,
-            v.got,
+            v.has_received,
             _describe_outcome(shown, v),
             describe_subscription(v, bool(shown.subject)),
             v,
@@ -138,14 +138,14 @@ def _describe_outcome(shown: Shown, v: Verdict) -> str:
         return "waiting"
     if v.unknown:
         return f"unknown: {v.reason}"
-    if v.sub.consumer and v.got:
+    if v.sub.consumer and v.has_received:
         return f"✓ {v.note}"
-    is_served = any(other.got and other.sub.queue == v.sub.queue for other in shown.verdicts)
-    if v.sub.queue and (v.got or (is_served and v.matched and not v.why)):
-        return f"{'✓ chosen' if v.got else '✕ not chosen'} in queue {v.sub.queue}"
-    if v.got and shown.burst and not v.matched:
+    is_served = any(other.has_received and other.sub.queue == v.sub.queue for other in shown.verdicts)
+    if v.sub.queue and (v.has_received or (is_served and v.matched and not v.why)):
+        return f"{'✓ chosen' if v.has_received else '✕ not chosen'} in queue {v.sub.queue}"
+    if v.has_received and shown.burst and not v.matched:
         return "✓ received"
-    if v.got:
+    if v.has_received:
         return f"✓ matches, {v.note}" if v.note and shown.message else "✓ matches"
     if shown.burst and v.matched and not v.why:
         return "matches; no receipt seen"
@@ -155,11 +155,13 @@ def _describe_outcome(shown: Shown, v: Verdict) -> str:
 def _draw_card(state: State, shown: Shown, row: Row, y: float, height: float) -> Mark:
     """Return a row's card, centred on `y`: the client and its pattern, then the outcome and a count."""
     pen, v, right = Pen(row.key), row.verdict, PADDING + TEXT_WIDTH
-    classes = "edge flight base-ground" if row.got else "edge line base-ground"
+    classes = "edge flight base-ground" if row.has_received else "edge line base-ground"
     dash = "4 3" if v and not v.sub.open else ""
-    pen.rect("box", 0, -height / 2, RIGHT - CARD, height, classes, 8, width=2 if row.got else 1, dash=dash)
+    pen.rect(
+        "box", 0, -height / 2, RIGHT - CARD, height, classes, 8, width=2 if row.has_received else 1, dash=dash
+    )
     upper, lower = (-5, 16) if height > 46 else (-3.5, 13)
-    ink = "ink" if row.got or not shown.subject else "ink2"
+    ink = "ink" if row.has_received or not shown.subject else "ink2"
     room = max(90.0, TEXT_WIDTH - 12 - text_width(v.sub.subject, "t14 mono")) if v else TEXT_WIDTH
     name = fit(row.name, room, "t14 w6", 3)
     pen.label("name", PADDING, upper, name, f"t14 w6 {ink}")
@@ -173,7 +175,9 @@ def _draw_card(state: State, shown: Shown, row: Row, y: float, height: float) ->
         pen.label("count", right, lower, count, "t11 num ink3 end")
     # `pub` publishes in the default account.
     actions = (
-        [_publish_action(example(v.sub.subject))] if v.sub.open and v.sub.client not in state.tenants else []
+        [_publish_action(example(v.sub.subject))]
+        if v.sub.open and v.sub.client not in state.client_accounts
+        else []
     )
     return pen.group(
         row.title,
@@ -250,7 +254,7 @@ def _publish_action(subject: str) -> Action:
 
 def _build_controls(state: State, shown: Shown) -> list[Action]:
     """Return buttons that publish and subscribe to the shown subject or an example; [] in other accounts."""
-    if not state.servers or any(name in state.tenants for name in active_publishers(shown)):
+    if not state.servers or any(name in state.client_accounts for name in active_publishers(shown)):
         return []
     patterns = [*state.of, *(v.sub.subject for v in shown.verdicts[:1]), "orders.new"]
     subject = shown.subject or example(patterns[0])

@@ -39,16 +39,16 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     subject: str  # the subscribed pattern
     queue: str = ""
     limit: int = 0  # auto-unsubscribe after this many messages; -limit - 1 while its client reconnects
-    told: int = 0  # deliveries seen in the server's traces
-    got: int = 0  # messages with a trace id, as reported by the client
+    traced_count: int = 0  # deliveries seen in the server's traces
+    reported_count: int = 0  # messages with a trace id, as reported by the client
     bulk: int = 0  # untraced messages, which are only counted
     is_external: bool = False  # belongs to an external client, known only through the server
     run: int = 0  # untraced messages in the latest uninterrupted run
-    run_t: float = -10.0  # when the last of them arrived
+    run_at: float = -10.0  # when the last of them arrived
     burst: int = 0  # untraced messages in the current burst
     spans: list[tuple[int, int]] = []  # (from, to) event numbers while it was active; to = 0 if open
     since: float = 0.0  # when it was opened or restored
-    was: int = 0  # event number at which it closed, if its (client, sid) was reused since
+    previously_closed: int = 0  # event number at which it closed, if its (client, sid) was reused since
     account: str = ""  # of its client, once that has closed
     in_flight: list[str] = []  # ids that the server has sent it, and that its client has not reported yet
     unconfirmed: bool = False  # only its client has reported it, so the SUB may still be in a buffer
@@ -61,20 +61,24 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     def received(self) -> int:
         """The number of messages that reached it; one in flight counts only while it is subscribed."""
         if self.is_external:
-            return max(self.told, self.got)  # the server's count may be older than the newest trace
-        return self.got + self.bulk + len(self.in_flight)
+            return max(
+                self.traced_count, self.reported_count
+            )  # the server's count may be older than the newest trace
+        return self.reported_count + self.bulk + len(self.in_flight)
 
     @property
     def key(self) -> str:
         """The key of its mark: `sub/<client>/<sid>`."""
-        return f"sub/{self.client}/{self.consumer or self.sid}" + (f"/{self.was}" if self.was else "")
+        return f"sub/{self.client}/{self.consumer or self.sid}" + (
+            f"/{self.previously_closed}" if self.previously_closed else ""
+        )
 
     @property
     def open(self) -> bool:
         """Whether the subscription is currently active on the server."""
         return bool(self.spans) and self.spans[-1][1] == 0
 
-    def there(self, n: int) -> bool:
+    def is_active_at(self, n: int) -> bool:
         """Return whether the subscription was active at tape event number `n`."""
         return any(a <= n and (b == 0 or n <= b) for a, b in self.spans)
 
@@ -94,7 +98,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     deliveries: int = 0  # exact
     verdict: str = ""
     took: float = 0.0
-    torn: bool = False  # a part of its trace is missing
+    is_trace_incomplete: bool = False  # a part of its trace is missing
     passed_on: bool = False  # the rest of its trace belongs to another message
     receipts: list[str] = []  # keys of the subscriptions whose clients have reported it
     seqs: dict[str, int] = {}  # stream -> its sequence there
@@ -252,11 +256,13 @@ class State(ViewState, kw_only=True):
     consumers: Consumers = msgspec.field(default_factory=Consumers)
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     series: Series = msgspec.field(default_factory=Series)
-    asked: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
-    forgotten: list[str] = []  # `asked` keys of closed lab subscriptions that were pruned from `subs`
+    keys_by_interest: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
+    forgotten: list[
+        str
+    ] = []  # `keys_by_interest` keys of closed lab subscriptions that were pruned from `subs`
     received: dict[str, int] = {}
     published: int = 0
-    rush: float = -10.0  # when a batch of untraced messages was last received
+    last_batch_at: float = -10.0  # when a batch of untraced messages was last received
     publishers: dict[str, Publisher] = {}
     pending: dict[str, Message] = {}
     messages: list[Message] = []
@@ -271,7 +277,7 @@ class State(ViewState, kw_only=True):
     streams: dict[str, Stream] = {}
     accounts: dict[str, str] = {}  # client -> account
     places: dict[str, str] = {}  # client -> the server that it is connected to
-    strangers: list[str] = []  # external clients
+    external_clients: list[str] = []  # external clients
     mqtt: list[str] = []  # external MQTT clients, which traces omit
     websockets: list[str] = []  # external WebSocket clients
     sent: dict[str, int] = {}  # external client -> messages that it sent, as counted by its server
@@ -338,10 +344,12 @@ class State(ViewState, kw_only=True):
 
     def concerns(self, pattern: str) -> bool:
         """Return whether a subscription to `pattern` could get a message that this view shows."""
-        return not self.of or any(overlaps(o, pattern) for o in (*self.of, *self.onward, *self.across))
+        return not self.of or any(
+            overlaps(o, pattern) for o in (*self.of, *self.mapped_patterns, *self.imported_patterns)
+        )
 
     @property
-    def onward(self) -> list[str]:
+    def mapped_patterns(self) -> list[str]:
         """The configured and observed mapping destinations of the filtered subjects, as wildcard patterns."""
         pairs = [(source, to) for rules in self.rules.values() for source in rules for to, _ in rules[source]]
         pairs += [(source, to) for source, taken in self.branches.items() for to in taken]
@@ -349,14 +357,14 @@ class State(ViewState, kw_only=True):
         return [template_pattern(to) for to in targets]
 
     @property
-    def across(self) -> list[str]:
+    def imported_patterns(self) -> list[str]:
         """The patterns on the other side of each import that concerns the filtered subjects."""
         pairs = {(ours, theirs) for crossings in self.crossings.values() for ours, _, theirs in crossings}
         pairs = {(template_pattern(a), template_pattern(b)) for pair in pairs for a, b in (pair, pair[::-1])}
         return sorted(b for a, b in pairs if a != b and any(overlaps(o, a) for o in self.of))
 
     @property
-    def speakers(self) -> list[str]:
+    def shown_publishers(self) -> list[str]:
         """The labels of publishers whose last subject is shown; without filters, external senders too."""
         names = [
             name for name, publisher in self.publishers.items() if self.wants_from(name, publisher.subject)

@@ -33,7 +33,7 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
     differs = [sanitize_text(v.sub.client) for v in shown.differs]
     if message.error:
         verdict = ""
-    elif message.torn:
+    elif message.is_trace_incomplete:
         verdict = "is incomplete"
     elif state.is_attached:  # subscriptions may be outdated, so they are not compared
         verdict = "" if len(message.hops) < state.most_hops else "is too long to store"
@@ -129,7 +129,7 @@ def _describe_burst(state: State, shown: Shown, max_width: float) -> str:
         if burst.publishers
         else "no client"
     )
-    got = sorted((v for v in shown.verdicts if v.got), key=lambda v: (-v.sub.burst, v.sub.client))
+    got = sorted((v for v in shown.verdicts if v.has_received), key=lambda v: (-v.sub.burst, v.sub.client))
     text = f"{format_int(burst.count)} published by {publishers}"
     parts = [f"{format_int(v.sub.burst)} received by {sanitize_text(v.sub.client)}" for v in got]
     kept = 0

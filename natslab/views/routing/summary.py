@@ -21,7 +21,7 @@ MAX_TABLE_ROWS = 50  # subscriptions that get their own table row
 
 def _receiver_names(shown: Shown) -> list[str]:
     """Return a phrase for each receiver: plain subscribers first, then the chosen queue members."""
-    got = [v for v in shown.verdicts if v.got]
+    got = [v for v in shown.verdicts if v.has_received]
     phrases = []
     for name, n in sorted(Counter(v.sub.client for v in got if not v.sub.queue).items()):
         phrases.append(name if n == 1 else f"{name} (twice)" if n == 2 else f"{name} (several times)")
@@ -76,7 +76,7 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
                 if several
                 else pluralize(received, "message")
             )
-            if state.now - state.rush <= GAP:
+            if state.now - state.last_batch_at <= GAP:
                 # Receivers report at once, but a lab publisher only when it is done.
                 return [(f"{quantity} arrived, but no client in this lab has reported publishing yet.", "")]
             return [(f"{quantity} arrived from external clients.", "")]
@@ -107,11 +107,11 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
     if message.outcome == "lost":
         return [subject, (" was dropped by a subject mapping.", "")]
     verb = "would reach" if message.dry else "reached"
-    if state.is_attached and not shown.there:
+    if state.is_attached and not shown.existing_count:
         return [subject, (f" {verb} no subscriptions.", "")]
     if not shown.reached and message.stored_in:
         return [subject, (f" was stored in {_list_streams(message.stored_in)}.", "")]
-    if not shown.reached and message.torn:
+    if not shown.reached and message.is_trace_incomplete:
         return [subject, (" has an incomplete trace, which shows no delivery.", "")]
     return _describe_reach(state, shown, subject, verb)
 
@@ -150,7 +150,7 @@ def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
         stored = f" {verb} {_list_streams(list(burst.stored))}"
         if len(burst.stored) == 2 and min(burst.stored.values()) < burst.count:
             stored = f" {verb} " + join_names([f"{short_name(s, 20)} ({n})" for s, n in burst.stored.items()])
-        names = join_names(sorted({short_name(v.sub.client) for v in shown.verdicts if v.got}))
+        names = join_names(sorted({short_name(v.sub.client) for v in shown.verdicts if v.has_received}))
         joint = " and reached" if is_one else ", with deliveries to"
         endings = [f"{stored}{joint} {who}." for who in (names, "subscribers") if names] + [f"{stored}."]
     elif shown.reached or shown.unknown:
@@ -183,7 +183,7 @@ def _describe_consumers(shown: Shown, burst: Burst) -> list[str]:
 
 def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list[Run]:
     """Return headline runs that say how many subscriptions the subject reached, and which."""
-    if not shown.there:
+    if not shown.existing_count:
         may_have_some = state.of or shown.verdicts or state.unobserved or state.is_attached
         cause = "" if may_have_some else ", because there are no subscriptions"
         return [subject, (f" {verb} no subscribers{cause}.", "")]
@@ -193,14 +193,15 @@ def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list
             return [subject, (" matches only MQTT clients, which traces do not include.", "")]
         if unknown:
             return [subject, (" was not traced, so its recipients are unknown.", "")]
-        if shown.there == 1:
+        if shown.existing_count == 1:
             return [
                 subject,
                 (f" {'would' if verb.startswith('would') else 'did'} not reach the only subscription.", ""),
             ]
-        return [subject, (f" {verb} none of {pluralize(shown.there, 'subscription')}.", "")]
+        return [subject, (f" {verb} none of {pluralize(shown.existing_count, 'subscription')}.", "")]
     qualifier = "at least " if unknown else ""
-    head = f" {verb} {qualifier}{format_int(shown.reached)} of {pluralize(shown.there, 'subscription')}: "
+    subscriptions = pluralize(shown.existing_count, "subscription")
+    head = f" {verb} {qualifier}{format_int(shown.reached)} of {subscriptions}: "
     available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
     names = _receiver_names(shown)
     kept = len(names)
@@ -366,7 +367,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
         if copy:
             if not message.mapped_to:
                 pieces.append([(f"No core subscriber received it, but {copy}.", "")])
-        elif message.dry or message.torn or isolated or unflushed:
+        elif message.dry or message.is_trace_incomplete or isolated or unflushed:
             pass
         elif state.is_attached:  # a trace does not say whether it was a request
             pieces.append([("Its trace lists no recipients.", "")])
@@ -404,7 +405,11 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
     onward = [h for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error]
     if not onward:
         # Other servers may have interest too if a queue member took it, or a link refused it.
-        if missed or message.torn or any(h.queue or (h.error and h.via in LINKS) for h in message.hops):
+        if (
+            missed
+            or message.is_trace_incomplete
+            or any(h.queue or (h.error and h.via in LINKS) for h in message.hops)
+        ):
             return f"{start} and stayed there{end}"
         return f"{start} and stayed there, because that server knew of no interest elsewhere."
     parts: list[str] = []
@@ -462,7 +467,11 @@ def table(state: State) -> Table:
         keys.append(plan.keys[v.sub.key])
     rest = ordered[MAX_TABLE_ROWS:]
     if rest:
-        share = f"{format_int(sum(v.got for v in rest))} of {format_int(len(rest))}" if has_message else ""
+        share = (
+            f"{format_int(sum(v.has_received for v in rest))} of {format_int(len(rest))}"
+            if has_message
+            else ""
+        )
         rows.append(
             [
                 f"{format_int(len(rest))} more",
@@ -476,7 +485,7 @@ def table(state: State) -> Table:
         keys.append(plan.keys[rest[0].sub.key])
     note = "".join(t for t, _ in build_note(state, shown))
     qualifier = "at least " if shown.unknown else ""
-    reached = f"{qualifier}{format_int(shown.reached)} of {format_int(shown.there)}" if rows else ""
+    reached = f"{qualifier}{format_int(shown.reached)} of {format_int(shown.existing_count)}" if rows else ""
     if shown.unknown and not shown.reached:
         reached = "unknown"
     if not has_message and not state.published and any(v.sub.received for v in shown.verdicts):

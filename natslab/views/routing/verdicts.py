@@ -32,9 +32,9 @@ class Verdict:
     """Whether and why one subscription got the shown message."""
 
     sub: Subscription
-    there: bool  # it existed when the message was published
+    existed: bool  # it existed when the message was published
     matched: bool  # according to natslab's matcher
-    got: bool  # according to the server's trace or the clients' counts
+    has_received: bool  # according to the server's trace or the clients' counts
     hop: Hop | None = None  # its delivery in the trace
     fail: int = -1  # index of the pattern token that did not match; -1 if none
     why: list[Run] = field(default_factory=list)  # why it was not reached; classes "" or "mono"
@@ -57,9 +57,9 @@ class Verdict:
         if self.unknown:
             return "unknown"
         if self.sub.queue and self.matched:
-            text = "chosen" if self.got else "not chosen"
+            text = "chosen" if self.has_received else "not chosen"
         else:
-            text = "yes" if self.got or self.matched else "no"
+            text = "yes" if self.has_received or self.matched else "no"
         return f"Δ {text}" if self.differs else text
 
 
@@ -75,17 +75,17 @@ class Shown:
     unreported: bool = False  # `burst` stands for `State.arrival`, which no lab client published
 
     @property
-    def there(self) -> int:
+    def existing_count(self) -> int:
         """The number of subscriptions that existed when the message was published."""
         # A subscription that the trace reached existed, even if nothing else reported it.
-        return max(sum(v.there for v in self.verdicts), self.reached)
+        return max(sum(v.existed for v in self.verdicts), self.reached)
 
     @property
     def reached(self) -> int:
         """The number of deliveries of the message; for a burst, of subscriptions that got any of it."""
         if self.message:
-            return self.message.deliveries + sum(v.got for v in self.verdicts if v.sub.consumer)
-        return sum(v.got for v in self.verdicts)
+            return self.message.deliveries + sum(v.has_received for v in self.verdicts if v.sub.consumer)
+        return sum(v.has_received for v in self.verdicts)
 
     @property
     def unknown(self) -> list[str]:
@@ -151,9 +151,9 @@ def _judge_readers(
     ):
         sub = Subscription(f"consumer {consumer.name}", 0, pattern, consumer=consumer.key, spans=[(0, 0)])
         verdicts.append(Verdict(sub, True, False, False))
-    is_served = any(v.got for v in verdicts)
+    is_served = any(v.has_received for v in verdicts)
     for v in verdicts:
-        if v.got or not shown.subject:
+        if v.has_received or not shown.subject:
             continue
         if not matching:
             _explain_mismatch(v, shown.subject)
@@ -182,7 +182,7 @@ def _select_core(state: State) -> Shown:
     if message is not None and state.is_attached:  # there may be thousands: keep the matching ones
         candidates = build_verdicts(state, message, _matching_subs(message, subs))
         complete = len(message.hops) < state.most_hops  # a truncated trace cannot show who was missed
-        return Shown(message, None, message.subject, [v for v in candidates if v.got or complete], 0)
+        return Shown(message, None, message.subject, [v for v in candidates if v.has_received or complete], 0)
     if message is not None:
         if chosen is None:  # a client reports only later that a subscription has ended at its limit
             subs = [s for s in subs if not 0 < s.limit <= s.received or matches(s.subject, message.subject)]
@@ -199,19 +199,19 @@ def _select_core(state: State) -> Shown:
             burst is not None and _got_burst(state, burst, sub),
         )
         if burst is not None:
-            if v.got:
+            if v.has_received:
                 v.note = f"+{format_int(sub.burst)}"
             elif not v.matched and (sub.is_external or sub.since <= burst.t):
                 _explain_mismatch(v, subject)
             elif not sub.is_external and sub.since > burst.t:
-                v.there, v.matched, v.why = False, False, [("subscribed later", "")]
+                v.existed, v.matched, v.why = False, False, [("subscribed later", "")]
             elif not sub.is_external and (account := state.account_of(sub)):
                 accounts = {state.accounts.get(name, account) for name in burst.publishers}
                 if account not in accounts:
                     _mark_other_account(v, account)
         verdicts.append(v)
     if burst is not None:
-        served = {state.queue_of(v.sub) for v in verdicts if v.got and v.sub.queue}
+        served = {state.queue_of(v.sub) for v in verdicts if v.has_received and v.sub.queue}
         for v in verdicts:
             matching = v.sub.is_external and state.burst_reaches(
                 client_account(state, v.sub.client), [v.sub.subject]
@@ -234,13 +234,13 @@ def _select_arrival(state: State, subs: list[Subscription], hidden: int) -> Show
             continue
         copies[state.queue_of(sub) or sub.key] += count
         v = Verdict(
-            sub, bool(count) or sub.there(arrival.n), matches(sub.subject, arrival.subject), count > 0
+            sub, bool(count) or sub.is_active_at(arrival.n), matches(sub.subject, arrival.subject), count > 0
         )
-        if v.got:
+        if v.has_received:
             v.note = f"+{format_int(count)}"
         elif not v.matched:
             _explain_mismatch(v, arrival.subject)
-        elif not v.there:
+        elif not v.existed:
             v.matched, v.why = False, [("subscribed later", "")]
         elif (account := client_account(state, sub.client)) != arrival.account:
             _mark_other_account(v, account)
@@ -298,9 +298,11 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
         if step.step == "egress" and step.via not in LINKS:
             deliveries.setdefault((step.client, step.sub, step.queue), []).append(step)
     verdicts: list[Verdict] = []
-    for sub in sorted(subs, key=lambda s: (s.key not in receipts, not s.there(message.n), s.was, s.sid)):
+    for sub in sorted(
+        subs, key=lambda s: (s.key not in receipts, not s.is_active_at(message.n), s.previously_closed, s.sid)
+    ):
         hops = deliveries.get((sub.client, sub.subject, sub.queue))
-        if hops or sub.open or sub.there(message.n):
+        if hops or sub.open or sub.is_active_at(message.n):
             verdicts.append(trace.judge(sub, hops.pop(0) if hops else None))
     for members in trace.find_queue_groups(verdicts):
         trace.check_queue_group(members)
@@ -308,7 +310,7 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
         if not v.sub.queue and trace.complete and not trace.crossed:
             trace.check_plain(v)
         if v.differs and not v.why:
-            v.why = [("delivered without a match" if v.got else "matches, not delivered", "")]
+            v.why = [("delivered without a match" if v.has_received else "matches, not delivered", "")]
     return verdicts
 
 
@@ -327,7 +329,10 @@ class _Trace:
         onward = {h.hop for h in hops if h.step == "egress" and h.via in LINKS and not h.error}
         reported = {h.hop for h in hops if h.step == "in" and h.hop}
         self.complete = (
-            onward <= reported and len(hops) < state.most_hops and not message.torn and not state.is_attached
+            onward <= reported
+            and len(hops) < state.most_hops
+            and not message.is_trace_incomplete
+            and not state.is_attached
         )
 
     def judge(self, sub: Subscription, hop: Hop | None) -> Verdict:
@@ -337,7 +342,7 @@ class _Trace:
         subject = self._subject_in(account)
         same_account = account in self.crossed or not origin or not account or account == origin
         # A subscription that the trace reached existed, even if it appears later on the tape.
-        existed = sub.there(self.message.n) or hop is not None
+        existed = sub.is_active_at(self.message.n) or hop is not None
         matched = self.routed and existed and same_account and matches(sub.subject, subject)
         # A trace shows an import only if the queue member behind it was chosen.
         if sub.queue and not same_account and has_interest(state, sub.client, sub.subject, origin, subject):
@@ -401,30 +406,30 @@ class _Trace:
         for v in verdicts:
             if v.sub.queue:
                 account = self.state.account_of(v.sub)
-                key = v.sub.queue, account if account in served_apart else "", v.matched or v.got
+                key = v.sub.queue, account if account in served_apart else "", v.matched or v.has_received
                 members.setdefault(key, []).append(v)
         return list(members.values())
 
     def check_queue_group(self, members: list[Verdict]) -> None:
         """Note which member was chosen, and set `differs` where the trace contradicts the matcher."""
-        alive = sum(v.there for v in members)
-        served = any(v.got or (v.why and v.matched) for v in members)
+        alive = sum(v.existed for v in members)
+        served = any(v.has_received or (v.why and v.matched) for v in members)
         for v in members:
             if v.matched and not served and not v.why:
                 self._explain_unregistered(v)
-            if v.got:
+            if v.has_received:
                 v.note = f"chosen, 1 of {alive}" + (f", {v.note}" if v.note else "")
             if self.complete and not self.message.dry:
-                v.differs = v.got if not v.matched else not served and not v.why
+                v.differs = v.has_received if not v.matched else not served and not v.why
 
     def check_plain(self, v: Verdict) -> None:
         """Set `differs` for a subscription without a queue, unless its limit or a race explains the trace."""
-        if v.matched and not v.got and not v.why:
+        if v.matched and not v.has_received and not v.why:
             if 0 < v.sub.limit <= v.sub.received:
                 v.why = [(f"reached its limit of {format_int(v.sub.limit)}", "")]
             else:
                 self._explain_unregistered(v)
-        v.differs = v.got if not v.matched else not v.got and not v.why
+        v.differs = v.has_received if not v.matched else not v.has_received and not v.why
 
     def _explain_unregistered(self, v: Verdict) -> None:
         """Set `why` if there is reason to think that the server did not have a matching subscription."""

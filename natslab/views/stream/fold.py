@@ -45,7 +45,7 @@ _CHANGES = {
 def fold(state: State, event: Event) -> None:
     """Apply one event to the shared fields, streams, their messages and their consumers in `state`.
 
-    A server that comes up sets `again` on the single-replica streams that it may host.
+    A server that comes up sets `has_restarted` on the single-replica streams that it may host.
     """
     fold_common(state, event)
     if isinstance(event, Store):
@@ -61,12 +61,12 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Server) and event.state == "down" and not (state.is_attached or event.cluster):
         for stream in list(state.streams.values()):
             if stream.exists and stream.limits.storage == "memory" and len(state.servers) == 1:
-                stream.again = True
+                stream.has_restarted = True
                 _end_stream(state, stream.name, 0.0)
     elif isinstance(event, Server) and event.state == "up":
         for stream in state.streams.values():
             if stream.limits.replicas == 1 and stream.place in ("", event.name):
-                stream.again, stream.restarted = True, event.t
+                stream.has_restarted, stream.restarted = True, event.t
     for entry in state.ledger.entries:
         if entry.kind in _CHANGES and entry.stream in state.streams:
             record_change(state, _CHANGES[entry.kind])
@@ -477,12 +477,12 @@ def _on_stream_report(state: State, event: Snap, report: StreamReport) -> None:
     for gone in stream.gone:
         gone.limit = gone.limit or stream.lowered.get(gone.why, 0)
     stream.by_events = report.kept == "events"
-    stream.bytes, stream.told = counts.bytes, counts.messages
+    stream.bytes, stream.reported_messages = counts.bytes, counts.messages
     stream.first_seq, last = counts.first_seq, counts.last_seq
     stream.reported = event.t
     stream.sized = stream.last_seq if LOST in stream.reasons and last < stream.last_seq else last
-    if stream.again:
-        stream.again = False
+    if stream.has_restarted:
+        stream.has_restarted = False
         # The report may predate messages that were stored since the restart.
         for slot in [s for s in stream.slots.values() if s.seq > last and s.t < stream.restarted]:
             _infer_removal(stream, slot, "restart", event.t)
@@ -502,7 +502,7 @@ def _on_stream_report(state: State, event: Snap, report: StreamReport) -> None:
     newer = sum(s > last for s in reversed(stream.slots)) + sum(
         r.count for r in stream.ranges if r.first > last
     )
-    stream.missing = stream.told - (stream.counted - newer)
+    stream.missing = stream.reported_messages - (stream.counted - newer)
     if stream.missing > 0 and last <= stream.last_seq:  # the report may have been made before recent removals
         recent = [g for g in stream.gone if event.t - g.t < REPORT_LAG and stream.first_seq <= g.seq <= last]
         if stream.missing in accumulate(gone.count for gone in reversed(recent)):
@@ -528,7 +528,7 @@ def _end_stream(state: State, name: str, ended: float) -> None:
     old = state.streams[name]
     if old.exists:
         record_change(state, "ended")
-    lost = old.again and not ended and old.limits.storage == "memory"
+    lost = old.has_restarted and not ended and old.limits.storage == "memory"
     state._add(Stream(name=name, limits=old.limits, exists=False, lost=lost, ended=ended))
 
 

@@ -67,9 +67,12 @@ def guess_reason(stream: Stream, slot: Slot, now: float) -> str:
     cells = [r.cells.get(slot.seq) for r in stream.ledger.of_stream(stream.name) if r.wants(slot.subject)]
     if limits.retention != "limits" and cells and all(cell and cell.state == "acked" for cell in cells):
         return "acked"
-    if 0 < limits.per_subject < stream.subjects.get(slot.subject, 0) and limits.per_subject <= stream.told:
+    if (
+        0 < limits.per_subject < stream.subjects.get(slot.subject, 0)
+        and limits.per_subject <= stream.reported_messages
+    ):
         return "max_msgs_per_subject"
-    if limits.discard == "old" and 0 < limits.msgs <= stream.told:
+    if limits.discard == "old" and 0 < limits.msgs <= stream.reported_messages:
         return "max_msgs"
     return "max_bytes" if limits.discard == "old" and stream.full == "max_bytes" else ""
 

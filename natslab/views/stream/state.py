@@ -121,7 +121,7 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
     refused: int = 0
     duplicates: int = 0
     bytes: int = 0  # as the server counts them, headers and subjects included
-    told: int = 0  # messages in the server's newest report
+    reported_messages: int = 0  # messages in the server's newest report
     sized: int = 0  # the last sequence in that report
     missing: int = 0  # that count minus the messages tracked here; may be negative
     reported: float = -1.0  # tape seconds of that report
@@ -137,7 +137,7 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
     renewed: bool = False  # messages were stored after that deletion
     hint: str = ""  # the reason for removals whose sequences are unknown
     lowered: dict[str, int] = {}  # the value to which a limit was last lowered, by the reason of its removals
-    again: bool = False  # its only server restarted after the latest report
+    has_restarted: bool = False  # its only server restarted after the latest report
     restarted: float = 0.0  # tape seconds of that restart
 
     @cached_property
@@ -171,7 +171,7 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
     @property
     def is_size_current(self) -> bool:
         """Whether `bytes` still applies, because nothing was stored or removed since its report."""
-        return self.told == self.messages and (self.sized >= self.last_seq or not self.messages)
+        return self.reported_messages == self.messages and (self.sized >= self.last_seq or not self.messages)
 
     @property
     def first(self) -> int:
@@ -221,8 +221,8 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
             return "max_msgs"
         if (
             self.limits.bytes
-            and self.messages >= self.told > 0
-            and self.bytes + self.bytes / self.told > self.limits.bytes
+            and self.messages >= self.reported_messages > 0
+            and self.bytes + self.bytes / self.reported_messages > self.limits.bytes
         ):
             return "max_bytes"
         return ""

@@ -95,13 +95,13 @@ def _handle_server(state: State, event: Server) -> None:
         node.says, node.meta_peers = "", []
         state.reports.pop(event.name, None)
         for meta in state.meta.values():
-            meta.said.pop(event.name, None)
+            meta.reported_leaders.pop(event.name, None)
         for wire in state.wires.values():
-            wire.said.pop(event.name, None)
+            wire.reported_by.pop(event.name, None)
     if event.state == "removed":
         for label in [c.label for c in state.clients.values() if c.place == event.name]:
             del state.clients[label]
-        for key in [k for k, w in state.wires.items() if event.name in (w.a, w.b) and not w.laid]:
+        for key in [k for k, w in state.wires.items() if event.name in (w.a, w.b) and not w.is_managed]:
             del state.wires[key]
 
 
@@ -122,7 +122,11 @@ def _handle_link(state: State, event: Link) -> None:
             return
         wire = state.wires[key] = Wire(a=event.a, b=event.b, since=event.t)
         if reverse is not None:
-            wire.said, wire.subjects, wire.account = reverse.said, reverse.subjects, reverse.account
+            wire.reported_by, wire.subjects, wire.account = (
+                reverse.reported_by,
+                reverse.subjects,
+                reverse.account,
+            )
     if event.connected and not wire.connected:
         state.change = "servers connect"
     if event.state != wire.state:
@@ -133,8 +137,8 @@ def _handle_link(state: State, event: Link) -> None:
         passes = event.state in ("open", "delayed")
         if passes or not wire.blocked:
             wire.before = {} if passes else dict(state.kept.get(event.a, {}))
-            wire.shut = event.t
-    wire.laid, wire.type, wire.state = True, event.type, event.state
+            wire.interrupted_at = event.t
+    wire.is_managed, wire.type, wire.state = True, event.type, event.state
     wire.delay, wire.connected, wire.why = event.delay, event.connected, event.why
 
 
@@ -156,11 +160,11 @@ def _handle_connection(state: State, event: Conn) -> None:
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
     if event.state != "lost":  # a loss belongs to the step of the fault that caused it
         state.change = "clients reconnect" if client.lost else "clients connect"
-    client.own = client.own or event.no > 0
+    client.is_managed = client.is_managed or event.no > 0
     client.account = event.account or client.account
     client.place = event.place or client.place
     client.lost, client.why = event.state == "lost", event.why
-    client.since, client.told, client.listed = event.t, True, False
+    client.since, client.has_conn_event, client.listed = event.t, True, False
 
 
 def _ensure_meta(state: State, server: str) -> Meta:
@@ -180,8 +184,12 @@ def _handle_leader(state: State, event: Leader) -> None:
         return
     if event.leader not in ("", meta.leader):
         state.change = "new meta leader"
-    meta.leader, meta.told, meta.led = event.leader, True, meta.led or bool(event.leader)
-    meta.term = max(meta.term, event.term, *(term for term, _ in meta.said.values()), 0)
+    meta.leader, meta.has_leader_event, meta.has_had_leader = (
+        event.leader,
+        True,
+        meta.has_had_leader or bool(event.leader),
+    )
+    meta.term = max(meta.term, event.term, *(term for term, _ in meta.reported_leaders.values()), 0)
 
 
 def _handle_store(state: State, event: Store) -> None:
@@ -197,7 +205,7 @@ def _handle_store(state: State, event: Store) -> None:
     if name in streams or len(streams) < MAX_STREAMS:
         streams[name] = max(streams.get(name, 0), event.seq)
     for wire in state.wires.values():
-        if wire.a == event.place and wire.blocked and event.t < wire.shut and name in streams:
+        if wire.a == event.place and wire.blocked and event.t < wire.interrupted_at and name in streams:
             wire.before[name] = max(wire.before.get(name, 0), event.seq)
 
 
@@ -225,11 +233,11 @@ def _handle_snapshot(state: State, event: Snap) -> None:
                 leader = event.place
             meta = _ensure_meta(state, event.place)
             if data.get("gone"):
-                meta.said.pop(event.place, None)
+                meta.reported_leaders.pop(event.place, None)
                 return
             _apply_meta_peers(state, state.nodes[event.place], data)
-            meta.said[event.place] = (_get_int(data, "term"), leader)
-            meta.led = meta.led or bool(leader)
+            meta.reported_leaders[event.place] = (_get_int(data, "term"), leader)
+            meta.has_had_leader = meta.has_had_leader or bool(leader)
             if leader and leader == leader_of(state, state.nodes[event.place].domain):
                 meta.lost = False
     elif event.what == "jsz":
@@ -280,7 +288,7 @@ def _apply_connz(state: State, event: Snap) -> None:
         client = state.clients.get(label)
         if client is None and label and len(state.clients) < MAX_CLIENTS:
             client = state.clients[label] = Client(label=label, place=event.place, since=event.t)
-        if client is not None and not client.told:
+        if client is not None and not client.has_conn_event:
             client.place = event.place
         if client is not None:
             client.account = client.account or str(row.get("account", ""))
@@ -309,10 +317,10 @@ def _apply_link_report(state: State, event: Snap) -> None:
                 continue
             a, b = sorted((server, peer), key=natural_key)
             wire = state.wires[f"{a}>{b}"] = Wire(a=a, b=b, type=kind, since=event.t)
-        wire.said[server] = True
+        wire.reported_by[server] = True
         sent, received = (sum(_get_int(link, name) for link in links) for name in ("out_msgs", "in_msgs"))
         # Use the counters of one end only: `wire.a`, as long as it reports the link.
-        if wire.meter != "wire" and (server == wire.a or not wire.said.get(wire.a)):
+        if wire.meter != "wire" and (server == wire.a or not wire.reported_by.get(wire.a)):
             ab, ba = (sent, received) if server == wire.a else (received, sent)
             _add_sample(wire, server, Sample(event.t, ab, ba))
         if kind == "leafnode":
@@ -325,7 +333,7 @@ def _apply_link_report(state: State, event: Snap) -> None:
     for wire in state.wires.values():
         far_end = wire.b if wire.a == server else wire.a
         if wire.type == kind and server in (wire.a, wire.b) and far_end not in by_peer:
-            wire.said[server] = False
+            wire.reported_by[server] = False
 
 
 def _add_sample(wire: Wire, meter: str, sample: Sample) -> None:

@@ -65,7 +65,7 @@ def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adja
         title=title,
         state={"connections": connected},
         actions=_build_actions(wires, _cluster_names(a, b)),
-        classes="menu" if any(w.laid for w in wires) else "",
+        classes="menu" if any(w.is_managed for w in wires) else "",
     )
 
 
@@ -94,7 +94,7 @@ def _build_actions(wires: list[Wire], ends: tuple[str, str]) -> list[Action]:
     changed = [w for w in wires if w.state != "open"]
     if changed:
         return [heal_action(changed, ends)]
-    return fault_actions(*ends) if any(w.laid for w in wires) else []
+    return fault_actions(*ends) if any(w.is_managed for w in wires) else []
 
 
 def _draw_adjacent(

@@ -83,7 +83,7 @@ def _draw_captions(topo: Seen) -> list[Text]:
     """Return the lines under the simple level's panels: what the symbols mean, and what can be clicked."""
     lost = any(client.lost for node in topo.nodes for client in topo.clients(node.name))
     rest = ", ".join(short_name(group.name, 20) for group in topo.plan.rest)
-    targets = "a server or a link" if any(wire.laid for wire in topo.wires) else "a server"
+    targets = "a server or a link" if any(wire.is_managed for wire in topo.wires) else "a server"
     lines = {
         "rest": rest and f"Not shown: {rest}",
         "leader": any(map(topo.leads, topo.groups)) and "L marks JetStream's meta leader.",
@@ -250,9 +250,9 @@ def _build_legend(topo: Seen) -> list[Legend]:
 def _build_controls(topo: Seen) -> list[Action]:
     """Return the buttons that apply to the lab now: add a server, heal all, restart up to two servers."""
     actions = []
-    if any(g.cluster and not g.leaf for g in topo.groups) and any(w.laid for w in topo.wires):
+    if any(g.cluster and not g.leaf for g in topo.groups) and any(w.is_managed for w in topo.wires):
         actions.append(Action("natslab add", "Add a server"))
-    if any(w.laid and w.state != "open" for w in topo.wires):
+    if any(w.is_managed and w.state != "open" for w in topo.wires):
         actions.append(Action("natslab heal", "Heal all"))
     down = [n.name for n in topo.nodes if n.state == "down"]
     actions += [

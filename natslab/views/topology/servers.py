@@ -133,7 +133,7 @@ def server_actions(topo: Seen, node: Node) -> list[Action]:
         Action(command("natslab freeze", name), "Freeze", "Z", "‖"),
         Action(command("natslab restart", name), "Restart", "R", "↑"),
     ]
-    links = [w for w in topo.state.wires.values() if node.name in (w.a, w.b) and w.laid]
+    links = [w for w in topo.state.wires.values() if node.name in (w.a, w.b) and w.is_managed]
     if any(not w.blocked for w in links):
         menu.append(Action(command("natslab cut --isolate", name), "Isolate", "X", "┇"))
     if any(w.state != "open" for w in links):
@@ -231,5 +231,5 @@ def _draw_client(client: Client, x: float, y: float, text: str = "", *, above: b
         title = f"{name} lost its connection to {server_} and is trying to reconnect."
     details = {"server": server_} | ({"account": sanitize_text(client.account)} if client.account else {})
     kill = Action(command("natslab kill", client.label), "Kill")
-    menu = [kill] if client.own and not client.lost else []
+    menu = [kill] if client.is_managed and not client.lost else []
     return pen.group(title, x=x, y=y, state=details, actions=menu)

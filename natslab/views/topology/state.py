@@ -56,16 +56,16 @@ class Wire(msgspec.Struct, omit_defaults=True):
     state: str = "open"  # open | cut | held | delayed
     delay: float = 0.0  # seconds each way, while delayed
     connected: bool = False
-    laid: bool = False  # managed by the lab, whose proxy reports `connected`
+    is_managed: bool = False  # managed by the lab, whose proxy reports `connected`
     why: str = ""
     since: float = 0.0  # tape time of the last state change
-    said: dict[str, bool] = {}  # server -> whether it reports this link
+    reported_by: dict[str, bool] = {}  # server -> whether it reports this link
     meter: str = ""  # source of the samples: "wire" (the proxy) or a server name
     samples: list[Sample] = []
     # leafnode link: server -> subjects the other side subscribes to
     subjects: dict[str, list[str]] = {}
     account: str = ""  # leafnode link: the account that it binds
-    shut: float = 0.0  # tape time when it was cut or held
+    interrupted_at: float = 0.0  # tape time when it was cut or held
     before: dict[str, int] = {}  # stream at the leaf -> its last sequence at that time
 
     @property
@@ -81,7 +81,7 @@ class Wire(msgspec.Struct, omit_defaults=True):
     @property
     def there(self) -> bool:
         """Whether the two servers are connected, according to the lab's proxy or else their reports."""
-        return self.connected if self.laid else any(self.said.values())
+        return self.connected if self.is_managed else any(self.reported_by.values())
 
     def rates(self, now: float) -> tuple[float, float] | None:
         """Return the messages per second (a to b, b to a); None without two recent samples."""
@@ -100,12 +100,12 @@ class Client(msgspec.Struct, omit_defaults=True):
 
     label: str
     place: str  # the server
-    own: bool = False  # created by the lab
+    is_managed: bool = False  # created by the lab
     account: str = ""
     lost: bool = False  # disconnected and looking for another server
     why: str = ""
     since: float = 0.0
-    told: bool = False  # known from a connection event, not just from connz
+    has_conn_event: bool = False  # known from a connection event, not just from connz
     listed: bool = False  # it has appeared in its server's connz
 
 
@@ -115,9 +115,9 @@ class Meta(msgspec.Struct, omit_defaults=True):
     leader: str = ""
     term: int = 0
     lost: bool = False  # quorum is lost
-    told: bool = False  # `leader` comes from a Leader event, not just from `said`
-    led: bool = False  # it has had a leader
-    said: dict[str, tuple[int, str]] = {}  # server -> (term, leader) as that server reports
+    has_leader_event: bool = False  # `leader` comes from a Leader event, not just from `reported_leaders`
+    has_had_leader: bool = False  # it has had a leader
+    reported_leaders: dict[str, tuple[int, str]] = {}  # server -> (term, leader) as that server reports
 
 
 class Account(msgspec.Struct, omit_defaults=True):
@@ -212,8 +212,8 @@ def leader_of(state: State, domain: str) -> str:
         return ""
     claims = [
         (term, leader)
-        for name, (term, leader) in meta.said.items()
+        for name, (term, leader) in meta.reported_leaders.items()
         if leader and name in state.nodes and state.nodes[name].live
     ]
     best = max(claims, default=(0, ""))
-    return meta.leader if meta.told and meta.term >= best[0] else best[1]
+    return meta.leader if meta.has_leader_event and meta.term >= best[0] else best[1]

@@ -353,7 +353,7 @@ def _describe_meta(topo: Seen) -> Iterator[Summary]:
 def _describe_leaderless(topo: Seen, group: Group, meta: Meta) -> Summary:
     """Return the headline and note for a meta group that has lost its leader or not yet elected one."""
     voters = find_voters(topo, group)
-    if meta.led or meta.lost or not voters.is_majority(len(voters.running())):
+    if meta.has_had_leader or meta.lost or not voters.is_majority(len(voters.running())):
         return "The meta group has no leader.", "Streams cannot be created or changed until one is elected."
     if voters.size == 1:
         return "Clustered JetStream is waiting for a second server.", "To add one: %natslab add"

@@ -91,7 +91,7 @@ def _draw_link(
         _format_tooltip(wire, rates),
         state=_link_details(wire, rates),
         actions=link_actions(wire),
-        classes="menu" if wire.laid else "",
+        classes="menu" if wire.is_managed else "",
         light=[f"srv/{wire.a}", f"srv/{wire.b}"],
     )
 
@@ -265,7 +265,7 @@ def _link_details(wire: Wire, rates: Rates) -> dict[str, object]:
 
 def link_actions(wire: Wire) -> list[Action]:
     """Return Cut, Hold and Delay for an open managed link, Heal for a faulted one, else []."""
-    if not wire.laid:
+    if not wire.is_managed:
         return []
     return fault_actions(wire.a, wire.b) if wire.state == "open" else [heal_action([wire])]
 

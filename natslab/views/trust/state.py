@@ -32,7 +32,7 @@ class Account(msgspec.Struct):
     name: str
     kept: bool = True  # the server has it
     stale: bool = False  # it was re-signed since it was pushed
-    own: bool = False  # one of the lab's internal accounts
+    is_internal: bool = msgspec.field(default=False, name="own")  # one of the lab's internal accounts
     fault: Fault | None = None
 
     @property
@@ -133,7 +133,7 @@ class State(ViewState):
         wanted = [
             (account, sorted(rows, key=lambda row: row.name))
             for account, rows in by_id.values()
-            if (account.name in self.of if self.of else rows or not account.own)
+            if (account.name in self.of if self.of else rows or not account.is_internal)
         ]
         return sorted(wanted, key=lambda branch: (not branch[0].signed, not branch[0].kept, branch[0].name))
 
