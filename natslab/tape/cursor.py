@@ -163,9 +163,9 @@ class Cursor:
             return True
         return self._n != before
 
-    def listen(self, heard: Callable[[], None]) -> Callable[[], None]:
-        """Call `heard()` when the mode, position or selection changes; return an unsubscribe function."""
-        return self._listeners.add(heard)
+    def listen(self, callback: Callable[[], None]) -> Callable[[], None]:
+        """Call `callback()` when the mode, position or selection changes; return an unsubscribe function."""
+        return self._listeners.add(callback)
 
     def _clamp(self, n: int) -> int:
         """Return the event number `n`, limited to the range of the tape."""

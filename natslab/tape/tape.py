@@ -202,9 +202,9 @@ class Tape:
                 return list(self._journal.between(a, b))
             return [e for e in ring if a < e.n <= b]
 
-    def listen(self, heard: Callable[[], None]) -> Callable[[], None]:
-        """Call `heard()` after each append, on the appending thread; return a function that unsubscribes."""
-        return self._listeners.add(heard)
+    def listen(self, callback: Callable[[], None]) -> Callable[[], None]:
+        """Call `callback()` after each append, on the appending thread; return an unsubscribe function."""
+        return self._listeners.add(callback)
 
     def show(self, view: tuple[str, ...]) -> None:
         """Add a view (its name and filters) to `views`, so that a recording of this tape opens with it.

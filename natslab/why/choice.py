@@ -42,8 +42,10 @@ def choose_view(events: Sequence[Event], answers: Sequence[Answer] = ()) -> tupl
         return ("raft", *filter(None, roles[-1][1:])) if roles else ("topology",)
     if any(isinstance(event, Leader) for event in events):
         for event in reversed(events):
-            if isinstance(event, Snap) and (asked := _STEP_DOWN.fullmatch(str(event.data.get("subject")))):
-                return "raft", *asked[1].split(".")
+            if isinstance(event, Snap) and (
+                step_down := _STEP_DOWN.fullmatch(str(event.data.get("subject")))
+            ):
+                return "raft", *step_down[1].split(".")
     if reads := [event for event in events if isinstance(event, Deliver | Ack)]:
         return _limit_to_stream("acks", reads[-1].stream)
     if writes := [event for event in events if isinstance(event, Store | Drop) and event.stream]:

@@ -184,8 +184,8 @@ def _has_created(history: History, report: RunReport, code: str) -> bool:
         if (request := _REQUEST.match(text)) and not request[1].startswith(_DELETIONS):
             requests[request[2]] = request[1].split(".")[2:]
         elif (refusal := _REFUSAL.match(text)) and refusal[2] == code:
-            asked = requests.get(refusal[1])
-            if asked and not any(names.issubset(asked) for names in created):
+            requested = requests.get(refusal[1])
+            if requested and not any(names.issubset(requested) for names in created):
                 return False
     return bool(created)
 

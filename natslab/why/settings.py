@@ -18,8 +18,9 @@ def find_all(history: History) -> Iterator[Finding]:
     for event in history.list_snaps("settings differ"):
         data = event.data
         asset = f"consumer {clip(data['consumer'])}" if data["consumer"] else f"stream {clip(data['stream'])}"
-        for key, (asked, got) in data["settings"].items():
-            sentence = f"{clip(data['client'])} requested {clip(key)} {format_value(key, asked)} for {asset}."
+        for key, (requested, got) in data["settings"].items():
+            setting = f"{clip(key)} {format_value(key, requested)}"
+            sentence = f"{clip(data['client'])} requested {setting} for {asset}."
             topic, cause = _explain_override(key, got, data)
             yield Finding(topic, sentence, cause, event.n, SURPRISE, (), (data["client"],), data["stream"])
     overridden = {key for event in history.list_snaps("settings differ") for key in event.data["settings"]}

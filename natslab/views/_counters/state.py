@@ -83,8 +83,8 @@ def fold(state: State, event: Event) -> None:
     ):
         state.next_consumers[data["name"]] = None if "gone" in data else msgspec.convert(data, Consumer)
     elif event.what == "overview":
-        troubles = msgspec.convert(data, Overview).problems
-        state.problems = {finding.path: finding for finding in reversed(troubles) if finding.path}
+        problems = msgspec.convert(data, Overview).problems
+        state.problems = {finding.path: finding for finding in reversed(problems) if finding.path}
     elif event.what == SCRAPE:
         state.scrape, state.rounds = msgspec.convert(data, Scrape), [*state.rounds[-MAX_ROUNDS:], event.n]
         _commit(state.next_streams, state.streams)

@@ -19,19 +19,19 @@ _UNSEEN = ("no meta leader", "route down", "gateway down", "separate systems")
 
 def headline(overview: Overview) -> str:
     """Return one or two sentences on whether the servers are up and which problem is most urgent."""
-    troubles, down = overview.problems, sum(not node.up for node in overview.servers)
+    findings, down = overview.problems, sum(not node.up for node in overview.servers)
     servers = ""
     if down:
         servers = "One server is not responding. " if down == 1 else "Several servers are not responding. "
-    elif overview.all_servers and not overview.unreached and not any(f.rule in _UNSEEN for f in troubles):
+    elif overview.all_servers and not overview.unreached and not any(f.rule in _UNSEEN for f in findings):
         servers = "The server is up. " if len(overview.servers) == 1 else "All servers are up. "
-    if not troubles:
+    if not findings:
         return servers + _describe_no_problems(overview)
-    first, count = short_name(troubles[0].name, 24), spell_number(len(troubles))
+    first, count = short_name(findings[0].name, 24), spell_number(len(findings))
     problems = f"{count.capitalize()} problems need attention, starting with “{first}”."
-    noun = troubles[0].kind.partition(" ")[0].rstrip(",")
+    noun = findings[0].kind.partition(" ")[0].rstrip(",")
     kind = f"{noun.capitalize()} " if noun in _NOUNS else ""
-    problems = problems if len(troubles) > 1 else f"{kind}“{first}” needs attention."
+    problems = problems if len(findings) > 1 else f"{kind}“{first}” needs attention."
     return first_fitting(servers + problems, problems)
 
 

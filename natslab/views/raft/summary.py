@@ -539,11 +539,11 @@ def _format_votes(election: Election) -> str:
     return ", ".join(parts)
 
 
-def format_vote(ok: bool | None, asked: float) -> str:
-    """Return a vote's status, e.g. "voted yes"; `asked` is the request's arrival time, -1 if it was lost."""
+def format_vote(ok: bool | None, requested_at: float) -> str:
+    """Return a vote's status, e.g. "voted yes"; `requested_at` is -1 if the request was lost."""
     if ok is not None:
         return "voted yes" if ok else "voted no"
-    return "has not replied" if asked >= 0 else "did not receive the request"
+    return "has not replied" if requested_at >= 0 else "did not receive the request"
 
 
 def format_role(state: State, group: Group, member: Member) -> str:

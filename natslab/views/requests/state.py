@@ -285,9 +285,13 @@ def _on_recv(state: State, event: Recv) -> None:
     A Leg or Reply that is not known yet is added to the request. Other messages are ignored.
     """
     # A request that a stream stores is not traced, so only its inbox identifies it.
-    asked = state.requests_by_id.get(event.id or state.of_inbox.get(event.reply, ""))
-    if asked and (event.id or asked.captured_by) and event.subject not in (asked.inbox, *asked.others):
-        leg = asked.legs.setdefault(event.client, Leg(client=event.client, queue=event.queue))
+    incoming = state.requests_by_id.get(event.id or state.of_inbox.get(event.reply, ""))
+    if (
+        incoming
+        and (event.id or incoming.captured_by)
+        and event.subject not in (incoming.inbox, *incoming.others)
+    ):
+        leg = incoming.legs.setdefault(event.client, Leg(client=event.client, queue=event.queue))
         leg.received_at = leg.received_at or event.t
         leg.queue = leg.queue or event.queue
     request = state.requests_by_id.get(state.of_inbox.get(event.subject, ""))

@@ -251,9 +251,9 @@ def _handle_snapshot(state: State, event: Snap) -> None:
             state.nodes[event.place].says = str((data.get("cluster") or {}).get("name", ""))
             state.nodes[event.place].leafnodes = _get_int(data, "leafnodes")
     elif event.what == "overview" and state.is_attached:
-        troubles = msgspec.convert(data, Overview).problems
+        problems = msgspec.convert(data, Overview).problems
         rules = ("route down", "gateway down", "leafnode down")
-        state.broken_links = sorted({finding.server for finding in troubles if finding.rule in rules})
+        state.broken_links = sorted({finding.server for finding in problems if finding.rule in rules})
     elif event.what == "accountz":
         _apply_accountz(state, data)
 
