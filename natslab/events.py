@@ -18,9 +18,7 @@ from natslab.tape.event import (
     Deliver,
     Drop,
     End,
-    Event,
     Hop,
-    How,
     Leader,
     Link,
     Many,
@@ -35,8 +33,9 @@ from natslab.tape.event import (
     Sub,
     numeric_sid,
 )
+from natslab.tape.event import Event as Event  # the union of these classes, for annotations
 
 __all__ = [
-    "Ack", "Base", "Conn", "Deliver", "Drop", "End", "Event", "Hop", "How", "Leader", "Link",
+    "Ack", "Base", "Conn", "Deliver", "Drop", "End", "Hop", "Leader", "Link",
     "Many", "Mark", "Pub", "Quorum", "Raft", "Recv", "Server", "Snap", "Store", "Sub", "numeric_sid",
 ]  # fmt: skip
