@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import sys
 from typing import Any
 
@@ -31,13 +32,11 @@ def discard_comm(comm: Any) -> None:
 def keep_parent_current(kernel: Any) -> None:
     """Patch a kernel so that a comm message between two cells that await cannot leave the second unfinished.
 
-    ipykernel 7.4 handles a comm message while a cell awaits, and then restores that cell as the parent of all
-    output. If the next cell has begun meanwhile, its outputs and its "idle" go to the wrong cell, and the
-    frontend waits for ever. Other kernels, and one that is patched already, are left alone.
+    From 7.4, ipykernel handles a comm message while a cell awaits, and then restores that cell as the parent
+    of all output. If the next cell has begun meanwhile, its outputs and its "idle" go to the wrong cell, and
+    the frontend waits for ever. Kernels that do not do this, and one that is patched already, are left alone.
     """
-    if not hasattr(kernel, "_shell_parent_ident") or "set_parent" in vars(kernel):
-        return
-    if sys.modules["ipykernel"].version_info[:2] > (7, 4):
+    if not _restores_parent(kernel) or "set_parent" in vars(kernel):
         return
     original = kernel.set_parent
 
@@ -49,3 +48,13 @@ def keep_parent_current(kernel: Any) -> None:
         original(ident, parent, channel)
 
     kernel.set_parent = set_parent
+
+
+def _restores_parent(kernel: Any) -> bool:
+    """Return whether a kernel's `shell_main` saves the current parent and sets it again."""
+    methods = (vars(cls).get("shell_main") for cls in type(kernel).__mro__)
+    return any(
+        {"get_parent", "set_parent", "_shell_parent_ident"} <= set(method.__code__.co_names)
+        for method in methods
+        if inspect.isfunction(method)
+    )

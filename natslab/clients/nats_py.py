@@ -1,14 +1,16 @@
 """The private names of nats-py that natslab uses, and the versions that its features need.
 
 natslab runs on a project's own nats-py, in which any private name may have changed, and an override of a
-renamed method would silently never be called. So each feature checks its names at first use. Other packages
-reach them only through the functions here. `%load_ext` imports this module, so it must not import nats-py.
+renamed method would silently never be called. So each feature checks its names, and the parameters of its
+methods, at first use; the version only appears in the message. Other packages reach the names only through
+the functions here. `%load_ext` imports this module, so it must not import nats-py.
 """
 
 from __future__ import annotations
 
 import functools
 import importlib
+import inspect
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -31,6 +33,27 @@ _INSTALL_HINT = (
     "its own."
 )
 _CLIENT = "nats.aio.client:Client"
+#: The parameters of the private methods that natslab calls or overrides, if they have any. A renamed
+#: parameter counts as a change, because it may hold something else.
+_PARAMETERS = {
+    "_build_message": "sid subject reply data headers",
+    "_close": "status do_cbs",
+    "_connect_to_server": "s",
+    "_default_error_callback": "ex",
+    "_flush_pending": "force_flush",
+    "_handle_async_reply": "msg",
+    "_process_err": "err_msg",
+    "_process_info": "info initial_connection",
+    "_process_msg": "sid subject reply data headers",
+    "_process_op_err": "e",
+    "_remove_sub": "sid max_msgs",
+    "_request_sub_callback": "msg",
+    "_send_ping": "future",
+    "_send_publish": "subject reply payload payload_size headers",
+    "_send_subscribe": "sub",
+    "_send_unsubscribe": "sid limit",
+    "_setup_server_pool": "connect_url",
+}
 
 
 class Unsupported(ClientError):
@@ -52,15 +75,14 @@ class Feature:
     def problem(self) -> str:
         """A sentence on why the installed nats-py does not support the feature; "" if it does."""
         version = importlib.import_module("nats.aio.client").__version__
-        # A copy of nats-py without its metadata calls itself 0.0.0, so only its names count.
+        changes = (_find_change(owner, names.split()) for owner, names in self.names.items())
+        if not (change := next(filter(None, changes), "")):
+            return ""
+        # A copy of nats-py without its metadata calls itself 0.0.0.
         if (0, 0) < tuple(map(int, re.findall(r"\d+", version)[:2])) < self.since:
             major, minor = self.since
             return f"{self.title} needs nats-py {major}.{minor} or newer, but {version} is installed."
-        for owner, names in self.names.items():
-            if missing := sorted(set(names.split()) - _list_names(owner)):
-                name = f"{owner.replace(':', '.')}.{missing[0]}"
-                return f"{self.title} does not work with nats-py {version}, which has no {name}."
-        return ""
+        return f"{self.title} does not work with nats-py {version}, {change}."
 
     def require(self) -> None:
         """Raise Unsupported unless the installed nats-py supports the feature."""
@@ -68,16 +90,29 @@ class Feature:
             raise Unsupported(self.problem, _INSTALL_HINT)
 
 
-def _list_names(owner: str) -> set[str]:
-    """Return the attributes of a module or "MODULE:CLASS", and the names in the class's `__init__`."""
-    module, _, name = owner.partition(":")
+def _find_change(owner: str, names: list[str]) -> str:
+    """Return a clause on the first of `names` that is missing or has other parameters; "" if none is.
+
+    `owner` is a module, or "MODULE:CLASS". The attributes that a class sets in `__init__` count as its names.
+    """
+    module, _, class_name = owner.partition(":")
+    path = owner.replace(":", ".")
     try:
-        target = importlib.import_module(module)
-        return (
-            {*dir(cls := getattr(target, name)), *cls.__init__.__code__.co_names} if name else {*dir(target)}
-        )
+        target: Any = importlib.import_module(module)
+        target = getattr(target, class_name) if class_name else target
+        present = {*dir(target), *(target.__init__.__code__.co_names if class_name else ())}
     except (ImportError, AttributeError):
-        return set()
+        return f"which has no {path}"
+    for name in names:
+        if name not in present:
+            return f"which has no {path}.{name}"
+        function = getattr(target, name, None)
+        # A replacement from a tracing library or a test is not nats-py's, and may name its parameters freely.
+        if inspect.isfunction(function) and function.__module__.startswith("nats."):
+            parameters = [each for each in inspect.signature(function).parameters if each != "self"]
+            if parameters != _PARAMETERS.get(name, "").split():
+                return f"whose {path}.{name} takes other arguments"
+    return ""
 
 
 #: Kept small, because the fixtures need nothing else until a test runs a command or calls `lab.connect`.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from dataclasses import fields
 
 from nats.aio.client import Client
@@ -12,24 +11,6 @@ from nats.js import JetStreamContext
 from nats.js.api import PubAck
 from nats.micro.service import Endpoint, EndpointConfig, Service, ServiceConfig
 
-CALLED = {
-    Client._attempt_reconnect: "",
-    Client._build_message: "sid subject reply data headers",
-    Client._close: "status do_cbs",
-    Client._connect_command: "",
-    Client._flush_pending: "force_flush",
-    Client._process_connect_init: "",
-    Client._process_info: "info initial_connection",
-    Client._process_msg: "sid subject reply data headers",
-    Client._process_op_err: "e",
-    Client._process_pong: "",
-    Client._remove_sub: "sid max_msgs",
-    Client._send_ping: "future",
-    Client._send_publish: "subject reply payload payload_size headers",
-    Client._send_subscribe: "sub",
-    Client._send_unsubscribe: "sid limit",
-    JetStreamContext._handle_async_reply: "msg",
-}
 CLIENT = """
     _client_id _err _flush_queue _inbox_prefix _max_payload _max_pending_size _pending _pending_data_size
     _pongs _reading_task _server_info _server_pool _status _subs _transport
@@ -41,7 +22,6 @@ SUBSCRIPTION = """
 
 
 def test_private_parts_are_as_natslab_uses_them() -> None:
-    assert {f: " ".join([*inspect.signature(f).parameters][1:]) for f in CALLED} == CALLED
     client = Client()
     assert set(CLIENT.split()) <= vars(client).keys()
     assert set(SUBSCRIPTION.split()) <= vars(Subscription(client)).keys()

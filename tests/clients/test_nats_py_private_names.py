@@ -106,12 +106,40 @@ def test_an_override_without_its_original_is_refused(unchecked, monkeypatch, kin
         kind()
 
 
-@pytest.mark.parametrize(
-    ("version", "is_supported"), [("2.9.1", False), ("2.20.0rc1", True), ("0.0.0", True)]
-)
-def test_versions_are_compared_as_numbers(unchecked, monkeypatch, version, is_supported):
+@pytest.mark.parametrize("version", ["0.0.0", "2.9.1", "2.20.0rc1"])
+def test_a_version_number_alone_refuses_nothing(unchecked, monkeypatch, version):
     monkeypatch.setattr(nats.aio.client, "__version__", version)
-    assert (version not in nats_py.EXTERNAL_TLS.problem) == is_supported
+    assert [feature.problem for feature in FEATURES if feature.problem] == []
+
+
+@pytest.mark.parametrize(("version", "is_older"), [("2.9.1", True), ("2.20.0rc1", False), ("0.0.0", False)])
+def test_only_an_older_version_is_told_to_upgrade(unchecked, monkeypatch, version, is_older):
+    monkeypatch.setattr(nats.aio.client, "__version__", version)
+    monkeypatch.delattr(nats.aio.client.Client, "_connect_to_server")
+    assert version in nats_py.SOCKS.problem
+    assert ("2.17" in nats_py.SOCKS.problem) == is_older
+
+
+@pytest.mark.parametrize(
+    ("name", "method"),
+    [
+        ("_attempt_reconnect", lambda self, cause=None: None),
+        ("_send_publish", lambda self, subject, reply, payload, payload_size, encoded_headers: None),
+    ],
+)
+def test_a_method_with_other_parameters_is_refused(unchecked, monkeypatch, name, method):
+    monkeypatch.setattr(method, "__module__", "nats.aio.client")
+    monkeypatch.setattr(nats.aio.client.Client, name, method)
+    monkeypatch.setattr(nats.aio.client, "__version__", "2.99.0")
+    with pytest.raises(ClientError, match=rf"nats-py 2\.99\.0.*{name}") as caught:
+        BaseClient()
+    assert f"nats-py{nats_py.COURSE_RANGE}" in caught.value.hint
+
+
+def test_another_librarys_wrapper_is_not_taken_for_a_change(unchecked, monkeypatch):
+    original = nats.aio.client.Client._send_publish
+    monkeypatch.setattr(nats.aio.client.Client, "_send_publish", lambda *args: original(*args))
+    assert nats_py.CLIENTS.problem == ""
 
 
 class OlderClient(GuardedClient):

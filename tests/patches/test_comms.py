@@ -4,8 +4,10 @@ import ipykernel
 import pytest
 from jupyter_client.manager import run_kernel
 
+from natslab._patches.comms import keep_parent_current
 from tests.kit.waiting import TIMEOUT
 
+RENUMBER = "import ipykernel; ipykernel.version_info = (7, 99, 0); ipykernel.__version__ = '7.99.0'"
 FIRST = """import asyncio
 arrived, began, handled = asyncio.Event(), asyncio.Event(), asyncio.Event()
 async def handle(*_):
@@ -27,8 +29,9 @@ def read_until(client, key, value):
 
 @pytest.mark.slow
 @pytest.mark.skipif(ipykernel.version_info < (7, 4), reason="a comm message waits for the cell there")
-def test_the_second_cell_gets_its_output_and_its_end():
+def test_the_second_cell_gets_its_output_and_its_end_whatever_the_version_number():
     with run_kernel() as client:
+        client.execute_interactive(RENUMBER, timeout=TIMEOUT)
         client.execute_interactive("%load_ext natslab", timeout=TIMEOUT)
         client.execute(FIRST)
         read_until(client, "text", "waiting\n")
@@ -37,3 +40,19 @@ def test_the_second_cell_gets_its_output_and_its_end():
         assert (
             read_until(client, "text", "second\n") == read_until(client, "execution_state", "idle") == second
         )
+
+
+def test_a_kernel_that_restores_no_parent_is_left_alone():
+    class Kernel:
+        _shell_parent_ident = parent = None
+
+        def set_parent(self, ident, parent, channel="shell"):
+            self.parent = parent
+
+        def shell_main(self, request):
+            self.set_parent(None, request)
+
+    kernel = Kernel()
+    keep_parent_current(kernel)
+    kernel.shell_main("new request")
+    assert kernel.parent == "new request"
