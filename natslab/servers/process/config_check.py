@@ -12,6 +12,7 @@ from typing import Any
 
 from natslab._util import redaction
 from natslab._util.files import write_atomic
+from natslab.auth import claims, keys
 from natslab.servers.config import syntax
 from natslab.servers.config.syntax import Settings
 
@@ -24,8 +25,8 @@ _LOGGED_WARNING = re.compile(
 )
 #: nats-server quotes a URL or a seed that it cannot parse, and such a value is too malformed to be redacted.
 _QUOTED_SECRET = re.compile(r'(?<= url) \[".*"\]|(?<= seed): ".*"')
-#: Keys that make `-t` read keys and certificates, or create folders.
-_TOUCH_FILES = ("tls", "resolver", "resolver_tls", "operator", "ocsp_cache")
+#: Keys besides `tls` that make `-t` read keys and certificates, or create folders.
+_TOUCH_FILES = ("resolver", "resolver_tls", "operator", "ocsp_cache")
 
 
 @dataclass
@@ -62,7 +63,7 @@ def check_settings(program: Path, settings: Settings) -> CheckResult:
     """
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "nats-server.conf")
-        text = syntax.dumps(_without_files(settings) or {"debug": False})  # an empty file gets a warning
+        text = syntax.dumps(_replace_files(settings) or {"debug": False})  # an empty file gets a warning
         write_atomic(path, text)
         result = check_file(program, path)
     lines = text.split("\n")
@@ -109,14 +110,30 @@ def _with_key(error: str, lines: list[str]) -> str:
     return without_line(error) + (f" (at {key[1]})" if key and key[1] not in error else "")
 
 
+def _replace_files(settings: Settings) -> Settings:
+    """Return a copy of the settings that names no files, but still has TLS and an operator where they do.
+
+    From nats-server 2.15.3, `-t` also checks how settings depend on each other: a WebSocket listener needs
+    TLS, and a `jwt_cookie` needs an operator. So these get placeholders instead of being left out.
+    """
+    replaced: Settings = _without_files(settings)
+    if "operator" not in settings:
+        return replaced
+    seed = keys.generate_seed("operator")
+    operator = claims.sign(claims.new_operator("placeholder", keys.public_key(seed)), seed)
+    system_account = keys.public_key(keys.generate_seed("account"))  # the real operator's JWT may name one
+    return {"system_account": system_account, **replaced, "operator": operator, "resolver": "MEMORY"}
+
+
 def _without_files(value: Any) -> Any:
-    """Return a copy of the settings without the keys that make `-t` read or create files."""
+    """Return a copy of the settings with empty `tls` blocks, and without the keys in _TOUCH_FILES."""
     if isinstance(value, list):
         return list(map(_without_files, value))
-    if isinstance(value, dict):
-        return {
-            name: item if name in ("accounts", "mappings") else _without_files(item)  # their keys are names
-            for name, item in value.items()
-            if name not in _TOUCH_FILES
-        }
-    return value
+    if not isinstance(value, dict):
+        return value
+    kept = {
+        name: item if name in ("accounts", "mappings") else _without_files(item)  # their keys are names
+        for name, item in value.items()
+        if name != "tls" and name not in _TOUCH_FILES
+    }
+    return kept | {"tls": {}} if isinstance(value.get("tls"), dict) else kept
