@@ -220,6 +220,7 @@ class Lab(metaclass=_LabType):
         origins: listen for WebSocket clients, from pages of these origins only.
         mqtt: listen for MQTT clients.
         version: the nats-server version, such as "2.14", downloaded once; by default the installed one.
+            Only the downloads for "2.11", "2.12" and "2.14" are checked against a hash.
         files: your own server configurations, Compose file or rendered Helm chart, to run instead of the
             default servers. They decide all options except name, store, port, watch, wires, http and version.
             `lab.changes` lists what the lab changed about them.

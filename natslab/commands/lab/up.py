@@ -24,6 +24,7 @@ from natslab.commands.lab.implicit import start_replacing
 from natslab.errors import CommandError
 from natslab.runtime.lab import Lab
 from natslab.servers.config.topology import AUTH_MODES
+from natslab.servers.process import releases
 
 if TYPE_CHECKING:
     from natslab.runtime.attached import Attached
@@ -304,6 +305,7 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     if lab is not previous:
         result.notes += map(escape_text, lab.fleet.opened_store.notes if lab.fleet.opened_store else ())
         result.notes += _even_size_notes(lab)
+        result.notes += releases.list_warnings(lab.fleet.topology.version)
         if len(lab.fleet.topology.meta_members) == 1:
             result.notes.append(
                 "In a cluster, JetStream is unavailable until a second server joins: %natslab add"
