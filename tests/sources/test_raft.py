@@ -8,10 +8,14 @@ from typing import Any
 import nats.errors
 import pytest
 
+from natslab.errors import CommandError
 from natslab.loop import run
+from natslab.playback.filmstrip import build_filmstrip
+from natslab.playback.player import Player
 from natslab.runtime.lab import Lab
 from natslab.servers.cluster import leaders
 from natslab.servers.config.topology import cluster, supercluster
+from natslab.servers.process import binary
 from natslab.sources.raft import source as raft
 from natslab.tape.event import Leader, Quorum, Raft, Snap
 from tests.kit.waiting import TIMEOUT
@@ -174,6 +178,9 @@ def test_unknown_server_version_falls_back_to_monitoring(monkeypatch: pytest.Mon
             await lab.until(lambda: lab.leader(group) not in (old, ""), 5)
             assert lab.raft.by == "monitoring" and lab.all(Raft) == []
             assert {s.data["by"] for s in lab.all(Snap, what="group")} == {"monitoring"}
+            with pytest.raises(CommandError, match=binary.version()) as refusal:
+                build_filmstrip(Player(lab.tape, "raft", ("S",)))
+            assert "kill" not in refusal.value.hint
             new = lab.all(Leader, head, group=group)[-1]
             assert new.how == "inferred" and new.term == 2
             said = [s.data for s in lab.all(Snap, what="raft", place=new.leader) if s.data["group"] == group]

@@ -51,6 +51,7 @@ class RaftReports:
 
     def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor, tracker: RaftTracker) -> None:
         self.by: CaptureMode = "monitoring"
+        self.unsupported_version = ""  # of the server whose RAFT messages cannot be decoded
         self._fleet = fleet
         self._tape = tape
         self._monitor = monitor
@@ -221,6 +222,8 @@ class RaftReports:
             "peers": peers,
             "by": self.by,
         }
+        if self.unsupported_version:
+            data["unsupported_version"] = self.unsupported_version
         if data != state.emitted:
             state.emitted = data
             self._emit(self._best_reporter(state), "group", data)

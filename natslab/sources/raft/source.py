@@ -78,7 +78,8 @@ class RaftSource:
     async def start(self) -> None:
         """Choose the capture mode, start listening on links and servers, and start polling RAFTZ."""
         versions = [server.version for server in self._fleet.servers.values() if server.version]
-        if all(is_supported(version) for version in versions):
+        self._reports.unsupported_version = next((each for each in versions if not is_supported(each)), "")
+        if not self._reports.unsupported_version:
             self._reports.by = "wire" if self._fleet.links else "system account"
         if self.by == "wire":
             for link in self._fleet.links.values():
@@ -194,7 +195,7 @@ class RaftSource:
             self._subs.pop(change.name, None)
         elif change.state == "up":
             if change.version and not is_supported(change.version):  # a downgrade
-                self._reports.by = "monitoring"
+                self._reports.by, self._reports.unsupported_version = "monitoring", change.version
             self._start_subscribing(change.name)
 
     def _start_subscribing(self, server: str) -> None:

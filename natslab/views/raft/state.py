@@ -242,6 +242,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     stream: str = ""
     consumer: str = ""
     by: str = ""  # how its messages are observed: wire | system account | monitoring
+    _unsupported_version: str = ""  # of a server whose RAFT messages cannot be decoded
     peers: list[str] = []
     members: dict[str, Member] = {}
     needed: int = 0  # quorum size as the servers report it; 0 if not reported
