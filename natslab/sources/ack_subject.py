@@ -2,7 +2,7 @@
 
 It has nine tokens: $JS.ACK.<stream>.<consumer>.<attempt>.<stream seq>.<consumer seq>.<ns>.<pending>. With a
 domain and an account hash before the stream it has eleven, or twelve with a random last one (ADR-15;
-nats-server 2.15.1 sends nine).
+nats-server 2.15 sends nine, unless its feature flag js_ack_fc_v2 is set).
 """
 
 from __future__ import annotations
@@ -36,3 +36,8 @@ def parse(reply: str) -> Attempt | None:
     stream, consumer, attempt, seq, cseq, ns, pending = match.groups()
     fields = (stream, consumer, int(attempt), int(seq), int(cseq), int(ns) / 1e9, int(pending))
     return tuple.__new__(Attempt, fields)  # twice as fast as the constructor, and it runs for every message
+
+
+def list_patterns(stream: str, consumer: str) -> list[str]:
+    """Return the patterns of a consumer's short and long ack subjects. No subject matches both."""
+    return [f"{PREFIX}{stream}.{consumer}.*.*.*.*.*", f"{PREFIX}*.*.{stream}.{consumer}.*.*.*.*.>"]

@@ -20,7 +20,7 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import split_watched, watch_prefix
 from natslab.servers.process.server import StateChange
 from natslab.sources.ack_body import parse_ack_body
-from natslab.sources.ack_subject import Attempt, parse
+from natslab.sources.ack_subject import Attempt, list_patterns, parse
 from natslab.sources.attempts import AttemptTracker
 from natslab.sources.cluster_subscription import ClusterSubscription, SubjectListener
 from natslab.sources.consumer_file import ConsumerState, StateFile
@@ -76,7 +76,7 @@ class AckSource:
         # One subscription for all consumers; while any is throttled, one for each of the others.
         self._subscriber = ClusterSubscription(fleet, fleet.watcher_client)
         self._wildcard_sub: SubjectListener | None = None
-        self._consumer_subs: dict[_Key, SubjectListener] = {}
+        self._consumer_subs: dict[str, SubjectListener] = {}  # by subject
         self._resubscribing = False
         self._overlap_until = 0.0  # until then, both the old and the new subscription may get an ack
         self._overlap_acks: set[tuple[str, bytes]] = set()  # acks received during the overlap
@@ -164,9 +164,8 @@ class AckSource:
         are already right or being updated. Connection errors are ignored; the next poll retries.
         """
         throttled = any(tracked.throttled for tracked in self._consumers.values())
-        wanted = (
-            {key for key, tracked in self._consumers.items() if not tracked.throttled} if throttled else set()
-        )
+        keys = [key for key, tracked in self._consumers.items() if throttled and not tracked.throttled]
+        wanted = {subject for key in keys for subject in self._list_ack_subjects(key)}
         if self._resubscribing or (
             throttled == (self._wildcard_sub is None) and wanted == self._consumer_subs.keys()
         ):
@@ -176,13 +175,13 @@ class AckSource:
         try:
             # Subscribe first: some acks then arrive twice for a moment, but none is missed.
             self._overlap_until = math.inf
-            for key in wanted - self._consumer_subs.keys():
-                subject = self._ack_subject(key)
-                self._consumer_subs[key] = await self._subscriber.subscribe(subject, self._on_ack, wait=False)
+            for subject in wanted - self._consumer_subs.keys():
+                listener = await self._subscriber.subscribe(subject, self._on_ack, wait=False)
+                self._consumer_subs[subject] = listener
             if not throttled and self._wildcard_sub is None:
                 self._wildcard_sub = await self._subscriber.subscribe(_ALL_ACKS, self._on_ack, wait=False)
-            for key in self._consumer_subs.keys() - wanted:
-                self._subscriber.unsubscribe(self._consumer_subs.pop(key))
+            for subject in self._consumer_subs.keys() - wanted:
+                self._subscriber.unsubscribe(self._consumer_subs.pop(subject))
             if throttled and self._wildcard_sub is not None:
                 wildcard, self._wildcard_sub = self._wildcard_sub, None
                 self._subscriber.unsubscribe(wildcard)
@@ -192,12 +191,12 @@ class AckSource:
             self._resubscribing = False
             self._overlap_until = time.monotonic() + OVERLAP
 
-    def _ack_subject(self, key: _Key) -> str:
-        """Return the subject on which LAB receives the acks of one consumer, given its name on the tape."""
+    def _list_ack_subjects(self, key: _Key) -> list[str]:
+        """Return the subjects on which LAB receives the acks of one consumer, given its name on the tape."""
         stream, _, account = key[0].rpartition("@")
         if account not in self._fleet.accounts.application_accounts or not stream:
             stream, account = key[0], self._fleet.topology.default_account
-        return f"{watch_prefix(account)}.$JS.ACK.{stream}.{key[1]}.>"
+        return [f"{watch_prefix(account)}.{pattern}" for pattern in list_patterns(stream, key[1])]
 
     def _schedule_flush(self) -> None:
         """Schedule `_on_timer` in BATCH_DELAY seconds, unless it is already scheduled."""
@@ -631,7 +630,9 @@ class AckSource:
                 state = None
         # Report the end of throttling only once the consumer's acks are subscribed to again.
         toggled = tracked.throttled != tracked.reported_throttled and (
-            tracked.throttled or self._wildcard_sub is not None or key in self._consumer_subs
+            tracked.throttled
+            or self._wildcard_sub is not None
+            or all(subject in self._consumer_subs for subject in self._list_ack_subjects(key))
         )
         # Emit an unchanged state again after a leader change: an ack that only the old leader had is lost,
         # although it was observed.

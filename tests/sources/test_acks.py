@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from typing import Any
 
 import nats
@@ -11,9 +12,11 @@ import pytest
 from nats.js.api import ConsumerConfig, StorageType
 
 from natslab.loop import run
+from natslab.servers.cluster.configuring import configure
 from natslab.sources.ack_body import parse_ack_body
 from natslab.sources.ack_subject import parse
 from natslab.sources.consumer_file import ConsumerState, decode
+from natslab.sources.tracked_consumer import TrackedConsumer
 from natslab.tape.event import Ack, Deliver, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
@@ -51,6 +54,35 @@ def newest(w: Watched, what: str, consumer: str = "C") -> dict[str, Any]:
     return [
         s.data for s in w.all(Snap, what=what) if consumer in (s.data.get("consumer"), s.data.get("name"))
     ][-1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_long", [False, True], ids=["short subjects", "long subjects"])
+def test_acks_are_observed_while_another_consumer_is_throttled(is_long: bool, monkeypatch) -> None:
+    monkeypatch.setattr(TrackedConsumer, "count_ack", lambda self, now: self is not busy)
+    monkeypatch.setattr(TrackedConsumer, "sample_is_slow", lambda self, now: False)
+    busy = None
+
+    async def go() -> None:
+        nonlocal busy
+        async with watching() as w:
+            flag = json.dumps({"feature_flags": {"js_ack_fc_v2": is_long}})
+            await configure(w.fleet, flag, ["n1"], reset=False, force=True)
+            sub = await start(w, 1)
+            js = (await w.connect("b")).jetstream()
+            other = await js.pull_subscribe("s.>", "BUSY", stream="S")
+            (first,), (second,) = await fetch_all(other, 1), await fetch_all(sub, 1)
+            assert second.reply.count(".") == (10 if is_long else 8)
+            busy = w.acks._track("S", "BUSY")
+            w.acks._track("S", "C")
+            await first.ack()
+            await until(lambda: w.acks._wildcard_sub is None)
+            await w.acks._subscriber.flush()
+            await second.ack()
+            await until(lambda: w.all(Ack, consumer="C"))
+            assert story(w, 1) == ["deliver 1", "ack 1"]
+
+    run(go())
 
 
 @pytest.mark.slow

@@ -33,7 +33,7 @@ def shop(request, write, start):
 
 def test_same_stream_name_in_two_accounts(shop):
     # While one consumer is throttled, the lab subscribes to the acks of each other one.
-    subject = shop._acks._ack_subject(("ORDERS@BILLING", "worker"))
+    subject, _ = shop._acks._list_ack_subjects(("ORDERS@BILLING", "worker"))
     own_acks = shop.run(f"sub '{subject}' --user watcher")
     for user, verb in (("app", "--ack"), ("clerk", "--term")):
         shop.run(f"stream add ORDERS --subjects 'orders.>' --storage file --defaults --user {user}")

@@ -17,7 +17,8 @@ _INBOX_ID = re.compile(r"[A-Za-z0-9]{22}(?:[0-9a-f]{4})?")
 _COUNTERS = re.compile(r"^(\$JS\.ACK\..+)(?:\.\d+){5}$")
 _FLOW = re.compile(r"^(\$JS\.FC\..+)\.[^.]+\.[^.]+$")
 _NAMED_BY_SERVER = re.compile(
-    r"(\$JS\.(?:ACK|(?:[^.]+\.)?API\.CONSUMER\.(?:INFO|DELETE|MSG\.NEXT))\.([^.]+))\.[A-Za-z0-9]{8}(\.>)?"
+    r"(\$JS\.(?:ACK(?:\.[^.]+\.[^.]+)?"  # a long ack subject begins with a domain and an account's hash
+    r"|(?:[^.]+\.)?API\.CONSUMER\.(?:INFO|DELETE|MSG\.NEXT))\.([^.]+))\.[A-Za-z0-9]{8}(\.>)?"
 )
 
 
