@@ -19,8 +19,9 @@ LAME_DUCK_GRACE = 150.0  # seconds, in lame duck mode: two minutes by default, p
 ELECTION_GRACE = 20.0  # seconds that a group may be without a leader; one election takes up to 11
 MAX_RESTARTS = 3  # in ten minutes; a rollout and its rollback are two
 SLOW_SNAPSHOT = 30.0  # seconds
-#: The two newest release series get fixes. Raise this when a new series is released.
-OLDEST_MAINTAINED = (2, 14)
+#: By nats-server's RELEASES.md, a series gets fixes until 30 days after the next one's release. natslab
+#: cannot know the dates of later releases, so raise this once those days have passed.
+OLDEST_MAINTAINED = (2, 15)
 LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
 _HEARTBEAT_TIMEOUT = 3.0  # seconds; heartbeats are sent every second
 
@@ -360,8 +361,8 @@ def check_versions(poll: PollResult) -> Iterator[Candidate]:
         line = "%nats server list" if poll.varz else "%nats account info"
         finding = server_finding(poll, name, "old version", sentence, evidence, line)
         finding.advice = (
-            "Upgrade to one of the two newest series, one server at a time. Read the upgrade guide of each "
-            "series on the way."
+            "Upgrade to the newest series, one server at a time: a series gets fixes until 30 days after the "
+            "next one is released. Read the upgrade guide of each series on the way."
         )
         yield as_summary(finding, len(outdated))
 

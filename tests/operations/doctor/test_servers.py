@@ -123,7 +123,8 @@ TWINS = {"n2": [{"server_id": "A"}, {"server_id": "B"}]}
     duplicate=[network({"n1": member(2), "n2": member(1)}, namesakes=TWINS), "duplicate name"],
     two_clusters_with_the_same_names=[network({"n1": member(1), "n2": member(1)}, namesakes=TWINS)],
     outdated=[shop(servers={"n1": {"ver": "2.12.8"}, "n2": {"ver": "2.9.16"}}), "old version (note)"],
-    maintained=[shop(servers={"n1": {"ver": "2.14.0"}, "n2": {"ver": "3.0.0-RC.1"}, "n3": {"ver": "1"}})],
+    previous_series=[shop(servers={"n1": {"ver": "2.14.11"}}), "old version (note)"],
+    maintained=[shop(servers={"n1": {"ver": "2.15.0"}, "n2": {"ver": "3.0.0-RC.1"}, "n3": {"ver": "1"}})],
 )
 def test_name_and_version_rules(reports, expected, snapshot):
     judge([shape.check_duplicate_names, servers.check_versions], reports, expected, snapshot)
