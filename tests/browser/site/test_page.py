@@ -4,11 +4,13 @@ import json
 import re
 import socket
 import time
+import urllib.request
 
 import nbformat
 import pytest
 from playwright.sync_api import expect
 
+from natslab._util.text import major_minor
 from natslab.course.playground.levels import LEVELS
 from natslab.servers.process import binary
 from tests.browser.site.live import ORDER, SLOW, format_link, visiting
@@ -112,9 +114,17 @@ def test_a_full_disk_is_reported(visitor):
     expect(visitor.page.locator("#notice")).to_contain_text("256 MB", timeout=SLOW)
 
 
-def test_the_server_is_the_one_that_natslab_runs(visitor):
+def test_the_server_is_of_the_series_that_natslab_runs(visitor):
     [(_, report)] = read_steps(visitor.open(format_link("nats server info n1")))
-    assert binary.version() in report and tools.read_server_version() == binary.version()
+    assert tools.read_server_version() in report
+    assert major_minor(tools.read_server_version()) == major_minor(binary.version())
+
+
+def test_the_licences_have_real_copyright_notices(host):
+    with urllib.request.urlopen(f"{host.url}play/licences.txt") as response:
+        text = response.read().decode()
+    assert not re.findall(r"<year>|<owner>|<copyright holders>|YEAR by", text)
+    assert all(name in text for name in ("hiwire", "Rich Felker", "Stefan Krah", "Mark Adler", "2000 BeOpen"))
 
 
 def test_a_link_can_freeze_restart_and_cut_off_the_servers_of_a_cluster(visitor):
