@@ -14,6 +14,7 @@ import pytest
 from natslab.clients import nats_py
 from natslab.clients.connection import BaseClient
 from natslab.clients.guarded import GuardedClient
+from natslab.commands.doctor import check_requirements
 from natslab.errors import ClientError
 from tests.kit.checkout import ROOT
 from tests.kit.standalone import Standalone
@@ -134,6 +135,13 @@ def test_a_method_with_other_parameters_is_refused(unchecked, monkeypatch, name,
     with pytest.raises(ClientError, match=rf"nats-py 2\.99\.0.*{name}") as caught:
         BaseClient()
     assert f"nats-py{nats_py.COURSE_RANGE}" in caught.value.hint
+
+
+@pytest.mark.slow
+def test_the_doctor_reports_a_nats_py_that_is_refused(unchecked, monkeypatch):
+    monkeypatch.delattr(nats.aio.client.Client, "_attempt_reconnect")
+    [check] = [check for check in check_requirements() if check.name == "nats-py"]
+    assert not check.ok and check.essential and "_attempt_reconnect" in check.detail
 
 
 def test_another_librarys_wrapper_is_not_taken_for_a_change(unchecked, monkeypatch):
