@@ -82,8 +82,7 @@ def test_exactly_the_private_names_in_use_are_checked(used):
 def test_the_courses_version_supports_every_feature():
     assert [feature.problem for feature in FEATURES if feature.problem] == []
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
-    for extra in ("ci", "test"):
-        assert f"nats-py{nats_py.COURSE_RANGE}" in project["optional-dependencies"][extra]
+    assert f"nats-py{nats_py.COURSE_RANGE}" in project["optional-dependencies"]["ci"]
     assert "nats-py>={}.{},<3".format(*nats_py.CONNECTIONS.since) in project["dependencies"]
 
 

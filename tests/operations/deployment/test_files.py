@@ -31,12 +31,12 @@ def test_compose_commands_in_every_spelling_give_one_cluster(write, read):
         write,
         a={
             "image": "nats:2",
-            "command": f"-js --cluster_name shop --cluster nats://0.0.0.0:6222 --routes {routes}",
+            "command": f"-js -n a --cluster_name shop --cluster nats://0.0.0.0:6222 --routes {routes}",
         },
         b={
             "image": "docker.example/library/nats@sha256:0",
             "hostname": "second",
-            "command": ["--name=two", "--jetstream=true", "-cluster=nats://:6222"],
+            "command": ["--name=two", "--jetstream=true", "-cluster=nats://:6222", "-cluster_name=shop"],
         },
         c={
             "build": ".",
@@ -266,7 +266,7 @@ def test_ignore_external_drops_a_mistyped_url_that_nats_server_accepts(write, re
 def test_changes_name_each_link_setting_once(write, read):
     seed = write("a.conf", "cluster { port: 6222 }\nleafnodes { port: 7422 }")
     other = write("b.conf", 'cluster { port: 6222, routes: ["nats://a"] }')
-    alone = write("c.conf", "cluster { name: edge }\nmqtt { port: 1883 }")
+    alone = write("c.conf", "server_name: c\ncluster { name: edge, port: 6222 }\nmqtt { port: 1883 }")
     topology = read(seed, other, alone)
     changed = {name: {c.setting for c in topology.changes if name in c.servers} for name in "ac"}
     assert changed["a"] >= {"cluster", "cluster.listen", "leafnodes"}
@@ -476,6 +476,7 @@ def test_every_flag_in_the_servers_usage_is_known():
         "-v",
         "--version",
         "-t",
+        "--test_reload",
         "-sl",
         "--signal",
     }  # these start no server

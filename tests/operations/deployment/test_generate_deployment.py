@@ -274,7 +274,8 @@ def test_links_of_an_imported_lab_keep_their_users_and_transport(
 ) -> None:
     texts = {
         name: f"""gateway {{ name: {name}, port: 7000, authorization {{ user: "{name}$", password: x }}
-            gateways: [{{name: {other}, url: "nats://{other}%24:x@{other}:7000"}}] }}\n"""
+            gateways: [{{name: {other}, url: "nats://{other}%24:x@{other}:7000"}}] }}
+            accounts {{ SYS {{}} }}, system_account: SYS\n"""
         for name, other in (("east", "west"), ("west", "east"))
     }
     texts["east"] += "leafnodes { port: 7001 }\nwebsocket { port: 80, no_tls: true }\nhttp_base_path: /m"

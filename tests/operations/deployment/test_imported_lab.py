@@ -199,7 +199,7 @@ def test_leafnode_cluster_and_gateways_are_separate_systems(write, start):
         )
 
     gateway = 'gateway { name: %s, port: 7222, gateways: [{name: WEST, url: "nats://lb"}] }'
-    gateway += "\nleafnodes { port: 7422 }"
+    gateway += "\nleafnodes { port: 7422 }\naccounts { SYS {} }\nsystem_account: SYS"
     edge = 'jetstream { domain: edge }\nleafnodes { remotes: [{url: "nats://e1:7422"}] }'
     lab = start(
         member("l1", "EDGE", "l2", edge),

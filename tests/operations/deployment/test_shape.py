@@ -42,6 +42,7 @@ def test_leafnode_cluster_on_two_clusters_of_a_supercluster(write, read, second_
     files = [
         write(
             f"{hub}.conf",
+            "accounts { SYS {} }\nsystem_account: SYS\n"
             f"leafnodes {{port: 7422}}\ngateway {{name: {hub.upper()}, port: 7222, gateways: {remotes}}}",
         )
         for hub in ("east", "west")
