@@ -40,6 +40,21 @@ class LimitError(ValueError):
     """
 
 
+class EncodingError(ValueError):
+    """A file is not text that `decode_text` accepts; `line` is the first line that shows it.
+
+    The message is a clause, like that of LimitError. It quotes nothing from the file.
+    """
+
+    def __init__(self, line: int) -> None:
+        self._cause = f"line {line} is not text in UTF-8, or in UTF-16 with a byte order mark"
+        super().__init__(f"{self._cause}; save the file as UTF-8")
+
+    def explain(self, file: object) -> tuple[str, str]:
+        """Return the problem and the remedy for a NatslabError about `file`, a path or a name."""
+        return f"{file} cannot be read: {self._cause}.", "If it is the right file, save it as UTF-8."
+
+
 class Batch:
     """Files that are written under temporary names and take their places together; see `writing_together`."""
 
@@ -178,25 +193,39 @@ def append_line(path: Path, line: str, header: str = "") -> None:
     """Append a line to a text file, or leave the file as it was and raise OSError.
 
     An empty file gets the line `header` first. A last line that was cut off is ended first, so that it does
-    not damage the new one. The file keeps its encoding, and concurrent callers take turns. A missing file is
-    created.
+    not damage the new one. A file in UTF-16 is rewritten as UTF-8 first, and concurrent callers take turns.
+    A missing file is created.
     """
+    _convert_to_utf8(path)
     with path.open("a+b", buffering=0) as file:
         with contextlib.suppress(OSError):  # some network file systems have no locks
             system.lock_file(file.fileno(), wait=True)
         size = file.seek(0, os.SEEK_END)
-        encoding = detect_encoding(system.read_at(file.fileno(), 4, 0))
-        newline = "\n".encode(encoding)
         lines = [header, line] if header and not size else [line]
-        content = "".join(f"{text}\n" for text in lines).encode(encoding, "replace")
-        if size and system.read_at(file.fileno(), len(newline), max(0, size - len(newline))) != newline:
-            content = bytes(-size % len(newline)) + newline + content  # the padding completes a character
+        content = "".join(f"{text}\n" for text in lines).encode(errors="replace")
+        if size and system.read_at(file.fileno(), 1, size - 1) != b"\n":
+            content = b"\n" + content
         try:
             while content:
                 content = content[file.write(content) :]
         except BaseException:
             file.truncate(size)
             raise
+
+
+def _convert_to_utf8(path: Path) -> None:
+    """Replace a file that is in UTF-16 with its text in UTF-8; damaged lines stay so. Raises OSError."""
+    if not path.is_file() or not is_utf16(system.read_shared(path, 2)[1]):
+        return
+    lock = path.with_name(f".{path.name}.lock{_TEMP_SUFFIX}")  # Windows cannot replace a file that is open
+    try:
+        with lock.open("ab") as file:
+            with contextlib.suppress(OSError):
+                system.lock_file(file.fileno(), wait=True)
+            if is_utf16(content := path.read_bytes()):  # another caller may have been first
+                write_atomic(path, _decode(content, MARK_DAMAGE)[0])
+    finally:
+        _remove([lock])
 
 
 def is_stream(path: Path) -> bool:
@@ -411,21 +440,44 @@ def _too_large(max_size: int) -> LimitError:
 
 
 def decode_text(content: bytes, errors: str = "strict") -> str:
-    """Decode the content of a text file: UTF-8, or UTF-16 or UTF-32 with a byte order mark, which is removed.
+    """Decode the content of a text file: UTF-8, or UTF-16 with a byte order mark. A mark is removed.
 
-    `errors` is as in `bytes.decode`. Raises UnicodeDecodeError, a ValueError.
+    Raises EncodingError, also for a NUL character, which is what UTF-32 and unmarked UTF-16 decode to.
+    With `errors="surrogateescape"`, bytes that are not UTF-8 are kept instead.
     """
-    return content.decode(detect_encoding(content), errors).removeprefix("\ufeff")
+    try:
+        text = _decode(content, errors)[0]
+    except UnicodeDecodeError:
+        text = _decode(content, MARK_DAMAGE)[0]
+    if (position := text.find("\0")) >= 0:
+        raise EncodingError(text.count("\n", 0, position) + 1)
+    return text
 
 
-def detect_encoding(content: bytes) -> str:
-    """Return the encoding that the byte order mark of `content` indicates; "utf-8" without one."""
-    return next((encoding for bom, encoding in _BOMS if content.startswith(bom)), "utf-8")
+def decode_json_lines(content: bytes) -> str:
+    """Decode like `decode_text`, but leave a line with undecodable bytes in the text, as invalid JSON.
+
+    Raises EncodingError only if the whole file is in another encoding.
+    """
+    text = _decode(content, MARK_DAMAGE)[0]
+    if re.match(r"[\0\x1a]*+[{\[]\0", text):
+        raise EncodingError(1)
+    return text
 
 
-_BOMS = (
-    (codecs.BOM_UTF32_LE, "utf-32-le"),  # before UTF-16, whose mark it begins with
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
+def is_utf16(content: bytes) -> bool:
+    """Return whether `content` begins with a byte order mark of UTF-16."""
+    return _decode(content[:2], MARK_DAMAGE)[1] != "utf-8"
+
+
+def _decode(content: bytes, errors: str) -> tuple[str, str]:
+    """Return the text of a file's content and the name of its encoding. Raises UnicodeDecodeError."""
+    import webencodings
+
+    text, encoding = webencodings.decode(content, webencodings.UTF8, errors)
+    return text, encoding.name
+
+
+#: The error handler that decodes bad bytes as SUB and NUL. No text has a NUL, so readers can tell the line.
+MARK_DAMAGE = "natslab-mark-damage"
+codecs.register_error(MARK_DAMAGE, lambda error: ("\x1a\0", cast(UnicodeDecodeError, error).end))

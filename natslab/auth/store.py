@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 from natslab._system.paths import check_file_name
 from natslab._util import notices
-from natslab._util.files import MB, decode_text, read_bytes
+from natslab._util.files import MB, EncodingError, decode_text, read_bytes
 from natslab._util.text import available_hint, command
 from natslab._util.xdg import xdg_home
 from natslab.auth import claims, keys, shape, validation, writing
@@ -45,6 +45,8 @@ def read_seed(public: str, keystore: Path) -> str:
         content = keys.find_key(decode_text(read_bytes(path, MB)), "")
         if keys.public_key(content) == public:
             return content
+    except EncodingError as e:
+        raise CommandError(*e.explain(path)) from None
     except (OSError, ValueError, CommandError):
         pass
     raise CommandError(
@@ -142,11 +144,7 @@ class Entity:
         try:
             return decode_text(read_bytes(self.path, MAX_JWT_SIZE)).strip()
         except (OSError, ValueError) as error:
-            reason = (
-                "it is not a text file"
-                if isinstance(error, UnicodeError)
-                else getattr(error, "strerror", error)
-            )
+            reason = getattr(error, "strerror", error)
             raise CommandError(
                 f"{self.path} cannot be read: {reason}.", "Restore it from a backup."
             ) from None

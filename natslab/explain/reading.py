@@ -1,9 +1,8 @@
-"""Read logs as people have them: compressed or not, in any common encoding, with colours and line ends."""
+"""Read logs as people have them: compressed or not, in UTF-8 or UTF-16, with colours and line ends."""
 
 from __future__ import annotations
 
 import bz2
-import codecs
 import gzip
 import io
 import lzma
@@ -12,7 +11,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import IO, Any, cast
 
-from natslab._util.files import detect_encoding
+from natslab._util.files import MARK_DAMAGE, EncodingError
 
 MAX_LINE = 4000  # characters; the rest of a longer line is skipped
 _MAX_RECORD = 2**15  # characters of an unfinished line that are kept, in case it is JSON with more records
@@ -29,7 +28,9 @@ _UNSUPPORTED = {
     b"\x28\xb5\x2f\xfd": "it is compressed with Zstandard. Pipe zstdcat's output to natslab explain -",
     b"LPKSHHRH": "it is a binary journal. Pipe the output of journalctl --file to natslab explain -",
 }
-_BINARY = re.compile("[\x01-\x06\x0e-\x1a\ufffd]")
+_BINARY = re.compile("[\x01-\x06\x0e-\x1a]")
+#: The NULs that a crash, or truncating a log that is open, leaves. Other encodings have shorter runs.
+_PADDING = re.compile(r"^\0+|\0{4,}", re.MULTILINE)
 #: A colour code: raw, as JSON, syslog and pagers write it, or with its escape character lost in a paste.
 _COLOUR = re.compile(r"(?:\x1b|\\u001[bB]|\\x1b|#033|\^\[|␛|\ufffd)\[[\d;]{0,20}[mK]")
 _BARE_COLOURED_LEVEL = re.compile(r"\[\[[\d;]{1,8}m([A-Z]{3})\[0m\]")
@@ -51,21 +52,32 @@ class UnreadableError(ValueError):
 
 
 def read_lines(source: IO[bytes]) -> Iterator[list[str]]:
-    """Yield a log's lines in batches, without colours and line ends. Raises UnreadableError."""
-    rest = ""
+    """Yield a log's lines in batches, without colours and line ends. Raises UnreadableError.
+
+    Lines that are not text are skipped, and the error about the first follows the last batch.
+    """
+    rest, number, first_skipped = "", 1, 0
     try:
-        for text in _decode(source):
-            *lines, rest = split_lines(rest + text)
+        for chunk in _decode(source):
+            text = rest + chunk
+            text = _PADDING.sub("", text) if "\0" in text else text
+            *lines, rest = split_lines(text)
+            if (position := text.find("\0")) >= 0:
+                first_skipped = first_skipped or number + text.count("\n", 0, position)
+                lines = [line for line in lines if "\0" not in line]
+            number += chunk.count("\n")
             # Keep one warning from the part that is dropped, so that the line is reported as unread.
             dropped = _WARNING.search(rest, _MAX_RECORD)
             rest = rest[:_MAX_RECORD] + (rest[dropped.start() - 40 : dropped.end() + 60] if dropped else "")
             yield lines
     except (EOFError, zlib.error, lzma.LZMAError, OSError) as e:
-        yield [rest]
+        yield [] if "\0" in rest else [rest]
         raise UnreadableError(
             getattr(e, "strerror", None) or "its compressed data is damaged or cut off"
         ) from e
-    yield [rest]
+    yield [] if "\0" in rest else [rest]
+    if first_skipped:
+        raise UnreadableError(str(EncodingError(first_skipped)))
 
 
 def split_lines(text: str) -> list[str]:
@@ -79,8 +91,6 @@ def split_lines(text: str) -> list[str]:
         for escape, character in _JSON_ESCAPES.items():
             text = text.replace(escape, character)
     text = text.replace("\xa0", " ")  # from a chat or a web page
-    # A log that was truncated while open begins with NULs, and appended UTF-16 has one after each letter.
-    text = text.replace("\0", "")
     lines = (text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text).split("\n")
     has_json = text.startswith('"') or _JSON_OPENING.search(text)
     return [part for line in lines for part in _split_records(line)] if has_json else lines
@@ -95,17 +105,20 @@ def _split_records(line: str) -> list[str]:
 
 def _decode(source: IO[bytes]) -> Iterator[str]:
     """Yield the text of a stream that may be compressed. Raises UnreadableError if it is not text."""
+    import webencodings
+
     chunks = _read_chunks(source)
     head = next(chunks, b"")
     for magic, reason in _UNSUPPORTED.items():
         if head.startswith(magic):
             raise UnreadableError(reason)
-    decoder = codecs.getincrementaldecoder(_guess_encoding(head))("replace")
-    text = decoder.decode(head).removeprefix("\ufeff")
-    if len(_BINARY.findall(text)) > max(8, len(text) // 10):
-        raise UnreadableError("it is not a text file")
+    decoder = webencodings.IncrementalDecoder(webencodings.UTF8, MARK_DAMAGE)
+    text = decoder.decode(head)
+    if len(_BINARY.findall(text)) > max(8, len(text) // 10) and "\0" in text:
+        raise UnreadableError(str(EncodingError(text.count("\n", 0, text.index("\0")) + 1)))
     yield text
     yield from map(decoder.decode, chunks)
+    yield decoder.decode(b"", final=True)
 
 
 def _read_chunks(source: IO[bytes]) -> Iterator[bytes]:
@@ -117,14 +130,6 @@ def _read_chunks(source: IO[bytes]) -> Iterator[bytes]:
             stream = decompress(stream)
     while chunk := stream.read1(_CHUNK_SIZE):  # unlike `read`, it returns what precedes damaged data
         yield chunk
-
-
-def _guess_encoding(head: bytes) -> str:
-    """Return the encoding of a text that begins with `head`; UTF-16 is recognised without its mark too."""
-    encoding, even, odd = detect_encoding(head), head[0:200:2], head[1:200:2]
-    if encoding == "utf-8" and odd and (even.count(0) > len(even) / 2) != (odd.count(0) > len(odd) / 2):
-        return "utf-16-le" if odd.count(0) > even.count(0) else "utf-16-be"
-    return encoding
 
 
 class _Rewound(io.RawIOBase):

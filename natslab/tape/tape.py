@@ -21,9 +21,10 @@ from natslab._util.files import (
     MAX_DAMAGED_LINES,
     MAX_DEPTH,
     MB,
+    EncodingError,
     LimitError,
     check_depth,
-    decode_text,
+    decode_json_lines,
     read_bytes,
 )
 from natslab._util.generated import writing_output
@@ -269,6 +270,10 @@ class Tape:
         source = Path(path)
         try:
             content = read_bytes(source, MAX_SIZE)
+            if not content.startswith(b'{"'):  # another program saved it with a byte order mark
+                content = decode_json_lines(content).encode()
+        except EncodingError as e:
+            raise LabError(*e.explain(f"The tape {source}")) from None
         except OSError as e:
             raise LabError(
                 f"The tape {source} cannot be read: {e.strerror}.",
@@ -279,8 +284,6 @@ class Tape:
                 f"The tape {source} cannot be read: {e}.",
                 "Check that the path points to a complete file saved with %natslab save.",
             ) from None
-        if not content.startswith(b"{"):  # another program saved it with a byte order mark
-            content = decode_text(content, "replace").encode()
         body = content.rstrip()  # an editor may have added a line end
         trailer = _decode(body[body.rfind(b"\n") + 1 :], _Last)
         head, damaged = _decode(body.partition(b"\n")[0], _Head), []

@@ -85,7 +85,6 @@ FORMS = {
     "an endless line": ("x" * 600_000 + "\n" + TEXT, []),
     "UTF-8 with a mark": (TEXT.encode("utf-8-sig"), []),
     "UTF-16": (TEXT.encode("utf-16"), []),
-    "UTF-16 without a mark": (TEXT.encode("utf-16-be"), []),
     "gzip in two parts": (gzip.compress(TEXT[:99].encode()) + gzip.compress(TEXT[99:].encode()), []),
     "bzip2": (bz2.compress(TEXT.encode()), []),
     "xz of UTF-16": (lzma.compress(TEXT.encode("utf-16")), []),
@@ -129,6 +128,18 @@ def test_unreadable_file_is_named_and_costs_no_other(tmp_path, content):
     assert (alone.exit_code, both.exit_code) == (1, 1)
     assert "bad.log" in alone.stderr and not alone.stdout
     assert "bad.log" in both.stderr and "BACKUP" in both.stdout
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32"])
+def test_log_in_another_encoding_is_refused(encoding):
+    done = natslab("-", stdin=TEXT.encode(encoding))
+    assert done.exit_code == 1 and not done.stdout and "line 1 " in done.stderr and "UTF-8" in done.stderr
+
+
+def test_line_that_is_not_text_is_skipped_and_reported():
+    done = natslab("-", stdin=TEXT.encode("cp1252"))
+    assert done.exit_code == 1 and "line 3 " in done.stderr and "UTF-8" in done.stderr
+    assert "BACKUP" in done.stdout and "Zo" not in done.stdout
 
 
 def test_cut_gzip_is_read_as_far_as_it_goes():

@@ -214,13 +214,20 @@ def test_a_key_used_as_a_variable_stays_if_the_server_knows_it() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("encoding", ["utf-8", "latin-1", "utf-8-sig", "utf-16", "utf-32"])
+@pytest.mark.parametrize("encoding", ["utf-8", "latin-1", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 def test_common_encodings_and_newlines_are_read(file: Path, encoding: str, newline: str) -> None:
     file.write_text("port: 1\n# Größe\nmax_payload: 2MB\n", encoding=encoding, newline=newline)
     loaded = syntax.load(file)
     assert loaded.settings == {"port": 1, "max_payload": 2 * 1024**2}
     assert bool(loaded.warnings) == (server_digest(file) != digest(loaded.settings))
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-32"])
+def test_file_in_another_encoding_is_refused(file: Path, encoding: str) -> None:
+    file.write_text("port: 1\n", encoding=encoding)
+    with pytest.raises(LabError, match=f"{file.name}.*line 1 .*UTF-8"):
+        syntax.load(file)
 
 
 def test_conflicting_values_for_two_aliases_warn() -> None:

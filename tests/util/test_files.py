@@ -136,13 +136,33 @@ def test_interrupt_between_renames_restores_all_files(
     assert {p.name: p.read_text() for p in tmp_path.iterdir()} == {"changed": "1", "new": "2", "last": "3"}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
-def test_append_after_a_torn_line_keeps_the_encoding(tmp_path: Path, encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_append_after_a_torn_line_writes_utf8(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "log"
-    path.write_bytes("one\ncafé".encode(encoding)[:-1])
+    path.write_bytes("öne\ncafé".encode(encoding)[:-1])
     files.append_line(path, "twö", "header")
-    first, _, last = files.decode_text(path.read_bytes(), "replace").splitlines()
-    assert (first, last) == ("one", "twö")
+    first, torn, last = path.read_bytes().removeprefix(b"\xef\xbb\xbf").splitlines()
+    assert (first.decode(), torn[:3], last.decode()) == ("öne", b"caf", "twö")
+    assert list(tmp_path.iterdir()) == [path]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_text_with_a_byte_order_mark_is_decoded(encoding: str) -> None:
+    assert files.decode_text("\ufeffa\r\nthé 🍵".encode(encoding)) == "a\r\nthé 🍵"
+
+
+@pytest.mark.parametrize(
+    ("content", "line"),
+    [
+        ("a\r\nb\r\nthé".encode("cp1252"), 3),
+        ("a\nb".encode("utf-16")[:-1], 2),
+        *(("a\nb".encode(encoding), 1) for encoding in ("utf-16-le", "utf-16-be")),
+        *(("\ufeffa\nb".encode(encoding), 1) for encoding in ("utf-32-le", "utf-32-be")),
+    ],
+)
+def test_other_encodings_are_refused_with_the_line(content: bytes, line: int) -> None:
+    with pytest.raises(files.EncodingError, match=f"line {line} .*UTF-8"):
+        files.decode_text(content)
 
 
 @posix_only

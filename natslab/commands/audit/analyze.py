@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.files import LimitError, read_json
+from natslab._util.files import EncodingError, LimitError, read_json
 from natslab.commands.audit import AUDIT
 from natslab.commands.audit.checks import CHECKS, FAIL, WARN, Check, NoData
 from natslab.commands.common.capture import AuditArchive
@@ -114,6 +114,8 @@ def _load_analysis(path: Path) -> dict[str, Any]:
             f"{path} cannot be read: {e.strerror}.",
             "Check that the path is correct and that the file is readable.",
         ) from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(path)) from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", hint) from None
     except (ValueError, KeyError, TypeError, AttributeError):

@@ -9,7 +9,6 @@ from typing import Any
 import click
 
 from natslab._util import notices
-from natslab._util.files import decode_text
 from natslab._util.text import available_hint, pluralize, quoted
 from natslab._util.times import from_unix_time
 from natslab.auth import store
@@ -369,7 +368,7 @@ async def query(context: Context, account: str, output: Path | None, operator: s
         async with context.system() as system:
             subject = f"$SYS.REQ.ACCOUNT.{local.subject}.CLAIMS.LOOKUP"
             async for message, _ in request_replies(context, system, subject, b"", {}, 1, 0.3, False):
-                token = decode_text(message.data)
+                token = message.data.decode(errors="replace")
     except NatslabError as e:
         raise _no_resolver_error(e) from None
     if not token:

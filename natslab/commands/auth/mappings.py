@@ -10,7 +10,7 @@ import click
 import yaml
 
 from natslab._util.escaping import one_line
-from natslab._util.files import MB, LimitError, decode_text, load_yaml, read_bytes
+from natslab._util.files import MB, EncodingError, LimitError, decode_text, load_yaml, read_bytes
 from natslab._util.text import available_hint, quoted
 from natslab.auth.store import Account
 from natslab.commands.auth.account import ACCOUNT
@@ -120,6 +120,8 @@ def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
             f"{one_line(str(path), 200)} cannot be read: {e.strerror}.",
             "Check that the path is correct and that the file is readable.",
         ) from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(one_line(str(path), 200))) from None
     except LimitError as e:
         raise CommandError(
             f"{one_line(str(path), 200)} cannot be read: {e}.", "Use a smaller file."

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.files import decode_text
+from natslab._util.files import EncodingError, decode_text
 from natslab.auth import keys, store
 from natslab.commands.auth import AUTH
 from natslab.commands.common.context import Context
@@ -152,10 +152,8 @@ def _read_text(path: Path) -> str:
     """Return the contents of a file as text. Raises CommandError if it is unreadable or not text."""
     try:
         return decode_text(_read_file(path))
-    except ValueError:
-        raise CommandError(
-            f"{one_line(str(path), 200)} is not a text file.", "Specify a different file."
-        ) from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(one_line(str(path), 200))) from None
 
 
 def _read_key(path: Path) -> str:

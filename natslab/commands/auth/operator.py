@@ -13,7 +13,7 @@ import click
 
 from natslab._util import notices
 from natslab._util.escaping import one_line
-from natslab._util.files import MB, LimitError, decode_text, load_json, read_bytes
+from natslab._util.files import MB, EncodingError, LimitError, decode_text, load_json, read_bytes
 from natslab._util.text import command
 from natslab.auth import keys, store
 from natslab.auth.store import Entity, Operator
@@ -187,6 +187,8 @@ def _read_text(path: Path, max_size: int = MB) -> str:
     """Return the text of a file. Raises CommandError if it is unreadable or over `max_size` bytes."""
     try:
         return decode_text(read_bytes(path, max_size))
+    except EncodingError as e:
+        raise CommandError(*e.explain(one_line(str(path), 200))) from None
     except LimitError as error:
         raise CommandError(
             f"{one_line(str(path), 200)} cannot be read: {error}.",

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import read_json
+from natslab._util.files import EncodingError, read_json
 from natslab.commands.backup.archive import Entry, to_bytes
 from natslab.errors import CommandError
 
@@ -56,6 +56,8 @@ class Obfuscator:
                 return obfuscator
         except OSError as e:
             raise CommandError(f"{path} cannot be read: {e.strerror}.", hint) from None
+        except EncodingError as e:
+            raise CommandError(*e.explain(path)) from None
         except (ValueError, LookupError, TypeError, AttributeError):
             pass
         raise CommandError(f"{path} is not a key file, or it is damaged.", hint)

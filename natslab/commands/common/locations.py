@@ -7,7 +7,7 @@ import os
 import re
 from pathlib import Path
 
-from natslab._util.files import MB, LimitError, decode_text, read_bytes
+from natslab._util.files import MB, EncodingError, LimitError, decode_text, read_bytes
 from natslab.errors import ClientError
 
 _URI = re.compile(r"(file|env|nsc|op)://(.*)|(data):([^,]*;\s*base64\b[^,]*,.*)", re.IGNORECASE | re.DOTALL)
@@ -73,10 +73,8 @@ def read_file(path: Path) -> str:
             f"{str(path)!r} cannot be read: {reason}.",
             "Check that the path is correct and that the file is readable and no larger than 1 MB.",
         ) from None
-    except ValueError:
-        raise ClientError(
-            f"{str(path)!r} is not a text file.", "Specify the file that contains the credentials."
-        ) from None
+    except EncodingError as e:
+        raise ClientError(*e.explain(repr(str(path)))) from None
 
 
 def read(location: Path | str, flag: str) -> str:
@@ -97,6 +95,8 @@ def read(location: Path | str, flag: str) -> str:
     if scheme == "data":
         try:
             return decode_text(base64.b64decode("".join(text.partition(",")[2].split()), validate=True))
+        except EncodingError as e:
+            raise ClientError(*e.explain(f"The file that is embedded for --{flag}")) from None
         except ValueError:
             raise ClientError(
                 f"The data: URI given for --{flag} is invalid.",

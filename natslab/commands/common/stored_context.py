@@ -17,7 +17,7 @@ from typing import Any
 from natslab._system.files import ensure_private_folder
 from natslab._system.paths import account_home, check_file_name, to_slashes
 from natslab._util.escaping import one_line
-from natslab._util.files import MB, LimitError, decode_text, read_bytes, read_json, rewriting
+from natslab._util.files import MB, EncodingError, LimitError, decode_text, read_bytes, read_json, rewriting
 from natslab._util.text import available_hint
 from natslab._util.xdg import xdg_home
 from natslab.clients.address import parse_addresses, without_credentials
@@ -127,6 +127,8 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
         ) from None
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the file's permissions.") from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(path)) from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", remedy) from None
     except ValueError:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.escaping import one_line
-from natslab._util.files import LimitError, decode_text
+from natslab._util.files import EncodingError, LimitError, decode_text
 from natslab._util.text import available_hint, closest, format_ns
 from natslab._util.times import parse_timestamp
 from natslab.commands.common.flags import MAX_INT, MAX_MESSAGE_SIZE, parse_seconds, parse_size
@@ -310,8 +310,8 @@ def explaining_read_errors(path: Path) -> Iterator[None]:
             f"{str(path)!r} cannot be read: {getattr(e, 'strerror', e)}.",
             "Check that the path is correct and that the file is readable.",
         ) from None
-    except UnicodeDecodeError:
-        raise CommandError(f"{str(path)!r} is not a text file.", "Specify a YAML or JSON file.") from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(repr(str(path)))) from None
 
 
 def format_config_value(value: Any, kind: Any) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.files import LimitError, decode_text, load_json, read_bytes, read_stream
+from natslab._util.files import EncodingError, LimitError, decode_text, load_json, read_bytes, read_stream
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import compile_regex, flag, switch
 from natslab.commands.common.results import Text
@@ -78,6 +78,8 @@ def validate(context: Context, schema: str, file: str) -> Facts:
             f"Could not read {one_line(file, 200)}: {e.strerror}.",
             "Check that the path is correct and that the file is readable.",
         ) from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(one_line(file, 200))) from None
     except LimitError as e:
         raise CommandError(
             f"Could not read {one_line(file, 200)}: {e}.",

@@ -20,6 +20,7 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab._util.files import (
+    EncodingError,
     LimitError,
     creating_folder,
     is_temporary,
@@ -335,6 +336,8 @@ def read_backup_meta(path: Path) -> dict[str, Any]:
             )
     except FileNotFoundError:
         raise CommandError(f"{path} is not a stream backup: it does not contain {META}.", hint) from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(path / META)) from None
     except LimitError as e:
         raise CommandError(
             f"The backup in {path} is damaged: its {META} file cannot be read ({e}).", hint

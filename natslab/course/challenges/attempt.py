@@ -11,7 +11,7 @@ from random import Random
 
 from nats.aio.client import Client
 
-from natslab._util.files import MB, decode_text, read_bytes
+from natslab._util.files import MB, EncodingError, decode_text, read_bytes
 from natslab.clients.guarded import GuardedClient
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.loop import run
@@ -114,8 +114,8 @@ class Attempt:
             raise CommandError("This challenge takes a file instead of a command.", hint)
         try:
             return decode_text(read_bytes(Path(self.command[0]).expanduser(), MB))
-        except UnicodeDecodeError:
-            raise CommandError(f"{self.command[0][:200]} is not UTF-8 text.", "Save it as UTF-8.") from None
+        except EncodingError as e:
+            raise CommandError(*e.explain(self.command[0][:200])) from None
         except (OSError, ValueError) as e:
             reason = getattr(e, "strerror", None) or e
             raise CommandError(f"{self.command[0][:200]} cannot be read: {reason}.", hint) from None

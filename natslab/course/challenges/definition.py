@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Meta
 
 from natslab._system.files import is_executable
-from natslab._util.files import MB, decode_text, read_bytes, writing_together
+from natslab._util.files import MB, EncodingError, decode_text, read_bytes, writing_together
 from natslab._util.generated import may_replace
 from natslab._util.missing_packages import UPGRADE_HINT
 from natslab._util.text import did_you_mean, join_names
@@ -146,6 +146,8 @@ def read_challenge(folder: Path) -> Challenge:
             )
         manifest = msgspec.convert(fields, _Manifest)
         _check_manifest(manifest, folder)
+    except EncodingError as e:
+        raise CommandError(*e.explain(path)) from None
     except (OSError, ValueError, RecursionError, msgspec.ValidationError) as e:
         problem = str(getattr(e, "strerror", None) or e).replace("`$.", "`").rstrip(".")
         raise CommandError(

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from natslab._util.escaping import escape_controls, escape_line
+from natslab._util.files import EncodingError, decode_text
 from natslab._util.varying import mark_varying
 from natslab.course.challenges.definition import BRIEF, Challenge, Stage
 from natslab.servers.programs.confinement.other_nats import FLAG
@@ -124,8 +125,8 @@ class Grade:
     def describe_reason(self, result: StageResult) -> str:
         """Return why a stage has not passed. If that begins with a guarantee of the brief, call it broken."""
         name, _, detail = result.reason.partition(": ")
-        with contextlib.suppress(OSError):
-            brief = (self.challenge.folder / BRIEF).read_text(encoding="utf-8", errors="replace")
+        with contextlib.suppress(OSError, EncodingError):
+            brief = decode_text((self.challenge.folder / BRIEF).read_bytes())
             if detail and f"**{name}**" in brief:
                 return f'The guarantee "{name}" is broken: {detail}'
         return result.reason

@@ -10,7 +10,7 @@ from typing import Annotated
 
 import msgspec
 
-from natslab._util.files import MB, Batch, read_json, write_atomic
+from natslab._util.files import MB, Batch, EncodingError, read_json, write_atomic
 from natslab._util.missing_packages import UPGRADE_HINT
 from natslab.errors import CommandError
 
@@ -58,6 +58,8 @@ def read_selection(folder: Path) -> list[str] | None:
         return names
     except (FileNotFoundError, NotADirectoryError):
         return None
+    except EncodingError as e:
+        raise DamagedError(*e.explain(path)) from None
     except (OSError, ValueError, KeyError, TypeError, msgspec.ValidationError):
         raise DamagedError(
             f"{path}, which lists the lessons selected for this folder, is damaged or unreadable.",

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Any
 
-from natslab._util.files import MB
+from natslab._util.files import MB, EncodingError, decode_text
 from natslab._util.secret_detection import find_spans
 from natslab._util.text import join_names
 
@@ -45,9 +45,9 @@ def describe_doubt(name: str, content: bytes) -> str:
     The result quotes nothing from the file. Only its author can tell a real password from an example.
     """
     try:
-        text = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8")
-    except UnicodeError:
-        text = content.decode("latin-1")
+        text = decode_text(content)
+    except EncodingError:
+        text = content.decode("latin-1")  # a password in ASCII is found, whatever the other bytes mean
     if "\0" in text:
         is_image = (mimetypes.guess_type(name)[0] or "").startswith("image/")
         return "" if is_image else _NOT_TEXT

@@ -15,6 +15,7 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.files import decode_text
 from natslab.course.lessons.course import Plan
 from natslab.course.lessons.editions import RECALL, source_of
 from natslab.course.lessons.sections import read_cuts, sections
@@ -103,7 +104,7 @@ def order_key(source: Path) -> Callable[[str], tuple[str, int]]:
 def _read_description(source: Path) -> dict[str, Any]:
     """Return the content of course.toml in the folder `source`, which must not be changed; {} without one."""
     path = source / DESCRIPTION
-    return _parse_description(path.read_text(encoding="utf-8") if path.is_file() else "")
+    return _parse_description(decode_text(path.read_bytes()) if path.is_file() else "")
 
 
 _parse_description = functools.lru_cache(maxsize=4)(tomllib.loads)

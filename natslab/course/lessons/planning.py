@@ -10,7 +10,7 @@ from typing import Annotated, Any
 
 import msgspec
 
-from natslab._util.files import MB, decode_text, read_bytes, read_json, write_atomic
+from natslab._util.files import MB, EncodingError, decode_text, read_bytes, read_json, write_atomic
 from natslab._util.text import available_hint, closest, join_names
 from natslab.course.lessons import course, editions, lessons, outline
 from natslab.course.lessons.lesson_cells import role_of
@@ -71,6 +71,8 @@ def _read_file(path: Path) -> _PlanFile:
             f"The plan {path} cannot be read: {e.strerror}.",
             f"Specify a TOML file, or a plan of natslab's: {join_names(list_shipped())}.",
         ) from None
+    except EncodingError as e:
+        raise CommandError(*e.explain(path)) from None
     except (ValueError, RecursionError, msgspec.ValidationError) as e:
         raise CommandError(f"{path} is not a valid plan: {str(e).replace('`$.', '`')}.", _EXAMPLE) from None
 

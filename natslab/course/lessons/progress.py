@@ -18,9 +18,10 @@ import msgspec
 from natslab._util.files import (
     MAX_DAMAGED_LINES,
     MB,
+    EncodingError,
     LimitError,
     append_line,
-    decode_text,
+    decode_json_lines,
     describe_lines,
     load_json,
     read_bytes,
@@ -150,9 +151,13 @@ def parse_records(content: bytes, label: str, problems: list[str] | None = None)
     """Return the records in a progress file's content, like `read_all_records`; messages call it `label`."""
     if len(content) > MAX_SIZE:
         raise CommandError(f"{label} is larger than {MAX_SIZE // MB} MB.", "Remove the file.")
+    try:
+        text = decode_json_lines(content)
+    except EncodingError as e:
+        raise CommandError(*e.explain(label)) from None
     records = []
     damaged: list[int] = []
-    for number, fields in _json_objects(decode_text(content, "replace")):
+    for number, fields in _json_objects(text):
         if fields.get("kind") == "progress" and isinstance(fields.get("format"), int):
             if fields["format"] > FORMAT:
                 raise CommandError(

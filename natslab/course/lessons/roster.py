@@ -11,7 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import read_bytes
+from natslab._util.files import EncodingError, read_bytes
 from natslab._util.text import natural_key
 from natslab.course.lessons import editions, notebook_file, progress, work_archive
 from natslab.course.lessons.lessons import in_course_order
@@ -169,6 +169,8 @@ def _read_work(
         try:
             content = read_bytes(path) if files is None else files[path.name].content
             _add_notebook(notebook_file.parse(content), works)
+        except EncodingError as e:
+            unread.append(f"{path} cannot be read: {e}.")
         except (OSError, ValueError, LookupError, TypeError, AttributeError, CommandError):
             unread.append(f"{path} cannot be read as a lesson.")
     try:

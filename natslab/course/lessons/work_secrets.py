@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import functools
 import itertools
@@ -14,7 +15,7 @@ from typing import Any
 from natslab._util.code_secrets import mask_labelled, mask_text
 from natslab._util.code_tokens import Span
 from natslab._util.display_redaction import redact_html
-from natslab._util.files import MB, decode_text, detect_encoding
+from natslab._util.files import MB, decode_text
 from natslab._util.redaction import MASK
 from natslab._util.secret_detection import NATS_CREDENTIAL
 from natslab._util.user_secrets import Secrets
@@ -69,15 +70,15 @@ def mask_secrets(folder: Path, name: str, content: bytes) -> bytes:
     if name == progress.FILE or name.startswith(f"{course.ADDED_FOLDER}/"):
         return content
     try:
-        text = decode_text(content, "surrogateescape" if detect_encoding(content) == "utf-8" else "strict")
+        # natslab reads no file in UTF-32, but the recipient could read a secret in one.
+        is_utf32 = content.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE))
+        text = content.decode("utf-32") if is_utf32 else decode_text(content, "surrogateescape")
     except ValueError:
-        return content
-    if "\0" in text:
         return content
     masker = _Masker(folder, name)
     if name.endswith(".ipynb"):
         with contextlib.suppress(ValueError):
-            notebook = notebook_file.parse(content)
+            notebook = notebook_file.parse(text.encode())
             if (masked := masker.mask_notebook(notebook)) == notebook:
                 return content
             return (json.dumps(masked, indent=1, ensure_ascii=False) + "\n").encode(errors="replace")

@@ -55,7 +55,6 @@ UNITS = {"": 1} | {
     for ending in ("", "b", "i", "ib")
 }
 _BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
-_BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)
 _CURLY_QUOTES = "“”‘’„"
 _LIMIT_HINT = "natslab cannot read a configuration beyond this limit, so reduce it."
 _QUOTE_HINT = "If it is a string, put it in quotation marks."
@@ -119,7 +118,8 @@ class Reader:
     def load(self, path: Path) -> str | None:
         """Return the text of a regular file, or None if it cannot be read. Raises LimitError above 4 MiB.
 
-        A file with a byte order mark is decoded accordingly, and adds to `warnings`.
+        A file with a byte order mark is decoded accordingly, and adds to `warnings`. Raises LabError if it
+        is not text.
         """
         source = self.environment.locate(path)
         if not isinstance(source, Path):
@@ -131,13 +131,15 @@ class Reader:
                 content = file.read(MAX_TEXT + 1)
             if len(content) > MAX_TEXT:
                 raise LimitError(f"{path.name!r} is larger than 4 MiB.", _LIMIT_HINT)
-            if not content.startswith(_BYTE_ORDER_MARKS):
-                return content.decode(errors="surrogateescape")  # the server reads bytes: Latin-1 is fine
+            if not content.startswith(codecs.BOM_UTF8) and not files.is_utf16(content):
+                return files.decode_text(content, "surrogateescape")  # the server reads any bytes
             self.warnings.append(
                 f"nats-server cannot read {path.name!r} in its current encoding. Save it as UTF-8 without "
                 "a byte order mark."
             )
             return files.decode_text(content)
+        except files.EncodingError as e:
+            raise LabError(*e.explain(repr(str(path)))) from None
         except (OSError, ValueError):
             return None
 

@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 from natslab._system.files import ensure_private_folder
-from natslab._util.files import write_atomic
+from natslab._util.files import EncodingError, decode_text, write_atomic
 from natslab.errors import ServerError
 
 _EXPLANATIONS = {
@@ -41,9 +41,11 @@ def write(path: Path, text: str | bytes) -> None:
 
 
 def read(path: Path) -> str:
-    """Return the text of a UTF-8 file. Raises ServerError if it cannot be read."""
+    """Return the text of a file, with LF as line ends. Raises ServerError if it cannot be read."""
     try:
-        return path.read_text(encoding="utf-8", errors="replace")
+        return decode_text(path.read_bytes()).replace("\r\n", "\n")
+    except EncodingError as e:
+        raise ServerError(*e.explain(path)) from None
     except OSError as e:
         raise ServerError(f"{path} cannot be read: {os.strerror(e.errno or errno.EIO).lower()}.") from None
 

@@ -6,10 +6,8 @@ import asyncio
 import contextlib
 import ctypes
 import inspect
-import io
 import sys
 import threading
-import tokenize
 import traceback
 import types
 from collections.abc import Callable, Iterable, Mapping
@@ -17,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import EncodingError, decode_text
 from natslab._util.redaction import redact
 from natslab._util.text import did_you_mean, join_names
 from natslab._util.user_secrets import Secrets
@@ -68,12 +67,10 @@ class Scenario:
         try:
             if file.exists() and (not file.is_file() or file.stat().st_size > _MAX_SIZE):
                 raise ValueError("it is not a file of at most 1 MiB")
-            data = file.read_bytes()
-            is_utf16 = data[:2] in (b"\xff\xfe", b"\xfe\xff")
-            source = data.decode(
-                "utf-16" if is_utf16 else tokenize.detect_encoding(io.BytesIO(data).readline)[0]
-            )
-        except (OSError, ValueError, SyntaxError) as e:
+            source = decode_text(file.read_bytes())
+        except EncodingError as e:
+            raise CommandError(*e.explain(f"The scenario {path}")) from None
+        except (OSError, ValueError) as e:
             raise CommandError(
                 f"The scenario {path} cannot be read: {getattr(e, 'strerror', None) or e}.",
                 "Specify a Python file, saved as UTF-8, that defines setup, workload and invariant.",

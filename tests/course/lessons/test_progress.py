@@ -81,6 +81,21 @@ def test_a_damaged_line_is_skipped_and_reported(tmp_path: Path, damage: bytes) -
     assert len(problems) == 1 and "line 3." in problems[0]
 
 
+def test_a_record_with_undecodable_bytes_counts_as_damaged(tmp_path: Path) -> None:
+    lines = [json.dumps({**RECORD, "id": name}, ensure_ascii=False) for name in ("tea", "thé")]
+    (tmp_path / FILE).write_text("\n".join(lines), encoding="cp1252")
+    problems: list[str] = []
+    assert [record.id for record in progress.read_records(tmp_path, problems)] == ["tea"]
+    assert "line 2." in problems[0]
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32"])
+def test_file_in_another_encoding_is_left_unchanged(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / FILE).write_bytes(content := json.dumps(RECORD).encode(encoding))
+    assert "UTF-8" in progress.append_record(tmp_path, progress.Record(**RECORD))
+    assert (tmp_path / FILE).read_bytes() == content
+
+
 @pytest.mark.parametrize(
     "text",
     [json.dumps([RECORD] * 2), json.dumps([RECORD] * 2, indent=2), json.dumps(RECORD, indent=2) * 2],

@@ -175,3 +175,9 @@ def test_a_setting_that_resembles_code_is_masked(tmp_path, label, code):
 )
 def test_a_password_that_ends_like_an_exception_is_masked(tmp_path, name, text):
     assert mask_secrets(tmp_path, name, text.encode()).decode() == text.replace("TrialAndError", "****")
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16", "utf-32"])
+def test_secret_is_masked_in_any_encoding(tmp_path, encoding):
+    masked = mask_secrets(tmp_path, "app.py", '# café\npassword = "sesame"'.encode(encoding))
+    assert masked.endswith(b'password = "****"')

@@ -232,12 +232,20 @@ def test_env_file_is_read_as_editors_save_it(write, read, encoding, newline, war
 
 
 @pytest.mark.slow
-def test_env_file_in_an_unknown_encoding_is_reported(write, read):
+@pytest.mark.parametrize(("encoding", "line"), [("cp1252", "2"), ("utf-16-le", "1"), ("utf-32", "1")])
+def test_env_file_in_another_encoding_is_refused(write, read, encoding, line):
     file = write("c.yaml", "services: {a: {image: nats, command: [--auth, $WORD]}}")
-    Path(".env").write_text("# café\nWORD=thé\n", "cp1252")
-    (warning,) = read(file).warnings
-    assert mentions(warning, "2", "UTF-8") and "1" not in warning
-    Path(".env").write_text("WORD=tea", "utf-16-le")
+    Path(".env").write_text("WHO=ann\nWORD=thé\n", encoding)
     with pytest.raises(LabError) as error:
         read(file)
-    assert mentions(error.value.what, "WORD", ".env")
+    assert mentions(error.value.what, ".env", line, "UTF-8")
+
+
+@pytest.mark.slow
+def test_only_a_server_configuration_may_have_other_bytes(read, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("a.conf").write_text("# café\nmax_payload: 2048\n", "cp1252")
+    assert read(Path("a.conf")).definitions
+    Path("c.yaml").write_text("services:\n  a: {image: nats, command: [--auth, thé]}", "cp1252")
+    with pytest.raises(LabError, match=r"c\.yaml.*line 2 .*UTF-8"):
+        read(Path("c.yaml"))

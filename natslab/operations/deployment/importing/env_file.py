@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections import ChainMap
 from collections.abc import Iterator
 from pathlib import Path
 
 from natslab._util.expansion import Budget
-from natslab._util.files import decode_text, describe_lines
+from natslab._util.files import describe_lines, is_utf16
 from natslab.operations.deployment.importing.interpolation import Interpolation
-from natslab.operations.deployment.importing.reading import about, read_content
+from natslab.operations.deployment.importing.reading import about, decode_content, read_content
 
 _SPACES = r"[ \t\v\f\r\x85\xa0]*+"
 _STATEMENT = re.compile(
@@ -30,7 +29,6 @@ _ESCAPED = dict(zip('abfnrtv"\\', '\a\b\f\n\r\t\v"\\', strict=True)) | {"$": "$$
 _INVALID = (
     "Compose would refuse {}. Write NAME=VALUE, close quotation marks and braces, and set what :? needs."
 )
-_UNREADABLE = "Some characters in {} could not be read, and were replaced. Save the file as UTF-8."
 _UNSET = "A variable in {} is not set, so it is empty. For a literal $, put the value in single quotes."
 
 
@@ -48,8 +46,8 @@ class EnvFiles:
     def read(self, path: Path, *, raw: bool = False) -> None:
         """Add a file's variables; with `raw`, quotes and $ are plain text. Raises LabError."""
         content = read_content(path)
-        text = decode_text(content, errors="replace")
-        if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        text = decode_content(path, content)
+        if is_utf16(content):
             self.warnings.append(f"Compose would refuse {path}. Save the file as UTF-8.")
         if "\n" not in text and "\r" in text.rstrip():
             text = text.replace("\r", "\n")
@@ -59,9 +57,6 @@ class EnvFiles:
             self._budget.charge(len(text), text.count("\n") + 1)
             for problem, line in self._add_raw(text) if raw else self._add(text):
                 lines.setdefault(problem, []).append(line)
-        for line, statement in enumerate(text.split("\n"), 1):
-            if "\N{REPLACEMENT CHARACTER}" in statement and not statement.lstrip().startswith("#"):
-                lines.setdefault(_UNREADABLE, []).append(line)
         self.warnings += [problem.format(f"{describe_lines(lines[problem])} of {path}") for problem in lines]
 
     def _add(self, text: str) -> Iterator[tuple[str, int]]:

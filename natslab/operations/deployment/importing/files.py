@@ -18,7 +18,12 @@ from natslab.operations.deployment.importing.definition import ServerDefinition,
 from natslab.operations.deployment.importing.isolation import describe_missing_certificates
 from natslab.operations.deployment.importing.kubernetes import read_kubernetes, resources_in, server_container
 from natslab.operations.deployment.importing.operator_mode import read_operator
-from natslab.operations.deployment.importing.reading import about, read_text, shorten_argument
+from natslab.operations.deployment.importing.reading import (
+    about,
+    decode_content,
+    read_content,
+    shorten_argument,
+)
 from natslab.servers.config import syntax
 from natslab.servers.config.parser import Environment
 from natslab.servers.process import binary, config_check
@@ -82,9 +87,11 @@ def read_servers(paths: Sequence[Path]) -> list[ServerDefinition]:
 
 def _read_yaml(path: Path) -> list[Any] | None:
     """Return the YAML documents in a file; None if it is a server configuration. Raises LabError."""
-    text = read_text(path)
+    content = read_content(path)
+    text = decode_content(path, content, "surrogateescape")  # a server configuration may have any bytes
     if path.suffix.lower() not in (".yaml", ".yml") and not _MANIFEST.search(text):
         return None
+    text = decode_content(path, content)
     import yaml
 
     from natslab.operations.deployment.importing.yaml_scalars import Loader

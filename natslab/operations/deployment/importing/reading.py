@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from natslab._util.files import LimitError, decode_text, read_bytes
+from natslab._util.files import EncodingError, LimitError, decode_text, read_bytes
 from natslab.errors import LabError
 from natslab.servers.config.parser import MAX_TEXT, VARIABLE_NAME
 
@@ -15,8 +15,16 @@ WOULD_NOT_START = "Outside the lab, nats-server would not start:"
 
 
 def read_text(path: Path) -> str:
-    """Return the text of a file in any Unicode encoding. Raises LabError if it cannot be read."""
-    return decode_text(read_content(path), errors="replace")
+    """Return the text of a file. Raises LabError if it cannot be read."""
+    return decode_content(path, read_content(path))
+
+
+def decode_content(path: Path, content: bytes, errors: str = "strict") -> str:
+    """Decode the content of the file at `path` like `decode_text`. Raises LabError if it is not text."""
+    try:
+        return decode_text(content, errors)
+    except EncodingError as e:
+        raise LabError(*e.explain(path)) from None
 
 
 def read_content(path: Path) -> bytes:

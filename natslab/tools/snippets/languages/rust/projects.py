@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl
 
+from natslab._util.files import decode_text
 from natslab._util.xdg import xdg_home
 from natslab.tools.peers.catalogue import environment
 from natslab.tools.snippets import cache
@@ -72,7 +73,7 @@ class Package:
         """Return a package with the project's dependencies, its library and its patches."""
         metadata = project.read_metadata("--no-deps")
         root, members = Path(metadata["workspace_root"]), metadata["packages"]
-        settings = tomllib.loads((root / "Cargo.toml").read_text(encoding="utf-8-sig"))
+        settings = tomllib.loads(decode_text((root / "Cargo.toml").read_bytes()))
         own = [member for member in members if project.folder.samefile(Path(member["manifest_path"]).parent)]
         members = own or members  # at the root of a workspace, all count
         edition = max((member["edition"] for member in members), default="2021")
