@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from urllib.parse import unquote, urlsplit
 
 from natslab.clients.address import without_credentials
@@ -21,7 +22,7 @@ _tasks: set[asyncio.Task[None]] = set()
 async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
     """Connect to `host:port` through the proxy; return a port on 127.0.0.1 for one connection to it.
 
-    `timeout` is in seconds, for each step. Raises ClientError.
+    `timeout` is in seconds. Raises ClientError.
     """
     reject_file(proxy)
     hint = "Use the form --socks-proxy socks5://HOST:PORT"
@@ -34,59 +35,49 @@ async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
     # An @ behind the host: the password has a / ? or #, and the "host" is really the user.
     if url.scheme not in ("socks5", "socks5h") or not address[0] or proxy.count("@") > url.netloc.count("@"):
         raise malformed
-    try:
-        async with asyncio.timeout(timeout):
-            reader, writer = await asyncio.open_connection(*address)
-    except (OSError, TimeoutError) as e:
+    user, password = unquote(url.username or ""), unquote(url.password or "")
+    if not (user + password).isascii() or max(len(user), len(password)) > 255:
         raise ClientError(
-            f"Cannot connect to the proxy at {address[0]}:{address[1]}: "
-            f"{str(e) or 'the connection timed out'}.",
-            hint,
+            "The user name or password of the proxy cannot be sent.",
+            "Use credentials of at most 255 ASCII characters each.",
+        )
+
+    from python_socks import ProxyConnectionError, ProxyError, ProxyTimeoutError, ProxyType
+    from python_socks.async_.asyncio.v2 import Proxy
+
+    name = f"{address[0]}:{address[1]}"
+    client = Proxy(ProxyType.SOCKS5, address[0], address[1], user, password, rdns=True)
+    try:
+        stream = await client.connect(host, port, timeout=timeout)
+    except ProxyTimeoutError:
+        raise ClientError(
+            f"The connection through the proxy at {name} timed out.",
+            f"Check that a SOCKS5 proxy listens there, and that it can reach {host}:{port}.",
         ) from None
-    try:
-        async with asyncio.timeout(timeout):
-            login = unquote(url.username or ""), unquote(url.password or "")
-            await _negotiate(reader, writer, login, host, port)
-    except (OSError, EOFError, TimeoutError):
-        writer.close()
-        raise ClientError(f"{address[0]}:{address[1]} is not a SOCKS5 proxy.", hint) from None
-    except BaseException:  # also a cancellation
-        writer.close()
-        raise
-    return await _listen(reader, writer, timeout)
+    except ProxyConnectionError as e:
+        raise ClientError(f"Cannot connect to the proxy at {name}: {e.__cause__ or e}.", hint) from None
+    except (ProxyError, OSError, EOFError) as e:
+        raise _explain(e, f"{host}:{port}") or ClientError(f"{name} is not a SOCKS5 proxy.", hint) from None
+    return await _listen(stream.reader, stream.writer, timeout)
 
 
-async def _negotiate(
-    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, login: tuple[str, str], host: str, port: int
-) -> None:
-    """Authenticate to the SOCKS5 proxy and have it connect to `host:port`. Raises ClientError if refused."""
-    writer.write(b"\5\2\0\2" if login[0] else b"\5\1\0")
-    version, method = await reader.readexactly(2)
-    if version != 5:
-        raise EOFError
-    if method == 2:
-        parts = [text.encode()[:255] for text in login]
-        writer.write(b"\1" + b"".join(bytes([len(part)]) + part for part in parts))
-        if (await reader.readexactly(2))[1] != 0:
-            raise ClientError(
-                "The proxy rejected the credentials.",
-                "Check the user name and password in the address: socks5://USER:PASSWORD@HOST",
-            )
-    elif method != 0:
-        raise ClientError(
+def _explain(error: Exception, server: str) -> ClientError | None:
+    """Return the ClientError for a proxy's refusal to connect to `server`; None for any other error."""
+    if status := getattr(error, "error_code", None):
+        reason = _REPLY_ERRORS.get(status, f"status {status:d}")
+        return ClientError(f"The proxy could not connect to {server}: {reason}.", "Check the server address.")
+    # python-socks has no codes for these two.
+    if "authentication failure" in str(error):
+        return ClientError(
+            "The proxy rejected the credentials.",
+            "Check the user name and password in the address: socks5://USER:PASSWORD@HOST",
+        )
+    if re.search("(acceptable|SOCKS) authentication method", str(error)):
+        return ClientError(
             "The proxy requires authentication.",
             "Add the credentials to the address: socks5://USER:PASSWORD@HOST",
         )
-    name = host.encode("idna")
-    writer.write(b"\5\1\0\3" + bytes([len(name)]) + name + port.to_bytes(2, "big"))
-    _, status, _, kind = await reader.readexactly(4)
-    if status != 0:
-        reason = _REPLY_ERRORS.get(status, f"status {status}")
-        raise ClientError(
-            f"The proxy could not connect to {host}:{port}: {reason}.", "Check the server address."
-        )
-    size = (await reader.readexactly(1))[0] if kind == 3 else 16 if kind == 4 else 4
-    await reader.readexactly(size + 2)
+    return None
 
 
 async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, timeout: float) -> int:

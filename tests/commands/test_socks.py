@@ -42,8 +42,10 @@ class Proxy:
                 user = await reader.readexactly(size)
                 word = await reader.readexactly((await reader.readexactly(1))[0])
                 writer.write(b"\1\0" if user + b":" + word == self.login else b"\1\1")
-            size = (await reader.readexactly(5))[4]
-            host = (await reader.readexactly(size)).decode()
+            if (await reader.readexactly(4))[3] == 1:
+                host = ".".join(map(str, await reader.readexactly(4)))
+            else:
+                host = (await reader.readexactly((await reader.readexactly(1))[0])).decode()
             port = int.from_bytes(await reader.readexactly(2), "big")
             self.asked.append((host, port))
             try:
@@ -89,6 +91,14 @@ def test_proxy_login_is_sent_and_checked(go: Bench, lab: Lab, proxy: tuple[Proxy
     where = f"127.0.0.1:{proxy[1]}"
     assert go(f"rtt 1 -s {lab.url} --socks-proxy socks5://sue:s3cret@{where}")
     assert refused(f"rtt -s {lab.url} --socks-proxy socks5://sue:x@{where}", ClientError, "proxy") == snapshot
+
+
+def test_closed_proxy_port_and_unsendable_login_are_reported(lab: Lab) -> None:
+    with closed_port() as port:
+        refused(f"rtt -s {lab.url} --socks-proxy 127.0.0.1:{port}", ClientError, f"127.0.0.1:{port}")
+        refused(
+            f"rtt -s {lab.url} --socks-proxy socks5://sue:th%C3%A9@127.0.0.1:{port}", ClientError, "ASCII"
+        )
 
 
 def test_non_socks_server_is_reported(lab: Lab) -> None:
