@@ -49,6 +49,10 @@ def test_doctor_finds_a_full_stream_without_a_login(monitored):
         b"HTTP/1.1 401 Unauthorized\r\n\r\n" + SECRET.encode(),
         b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{}",
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
+        b"HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n{}",
+        b"HTTP/1.1 200 OK\r\nno colon\r\n\r\n",
+        b"x" * 100_000,
+        b"SSH\r\n\r\n",
         OK + b"<html>",
         OK + b"[]",
         OK + b'{"status": "ok"}',
@@ -57,10 +61,12 @@ def test_doctor_finds_a_full_stream_without_a_login(monitored):
     ],
     ids=itertools.count(),
 )
-def test_garbage_gets_an_error_with_a_remedy_and_no_secret(response):
+def test_garbage_gets_an_error_with_a_remedy_and_no_secret(response, caplog):
+    caplog.set_level("INFO", "tornado")
     with web_server(lambda path: [response]) as (address, _), pytest.raises(ClientError) as error:
         go(f"natslab doctor http://me:{SECRET}@{address}/?token={SECRET} --wait 0s")
     assert address in error.value.what and error.value.hint and SECRET not in str(error.value)
+    assert not caplog.records
 
 
 def test_report_with_a_wrong_detail_gets_an_error_with_a_remedy():
@@ -90,12 +96,14 @@ def test_only_the_named_address_and_its_credentials_are_used(monkeypatch):
     ]
 
 
-def test_endless_response_is_cut_off(monkeypatch):
+@pytest.mark.parametrize("header", [b"X: y", b"Content-Length: 9000000000", b"Transfer-Encoding: chunked"])
+def test_endless_response_is_cut_off(monkeypatch, caplog, header):
     monkeypatch.setattr(monitoring_ports, "MAX_BYTES", 1024 * 1024)
-    endless = itertools.chain([OK], itertools.repeat(b" " * 65536))
+    head = b"HTTP/1.1 200 OK\r\n" + header + b"\r\n\r\n"
+    endless = itertools.chain([head], itertools.repeat(b"10000\r\n" + b" " * 65536 + b"\r\n"))
     with web_server(lambda path: endless) as (address, _), pytest.raises(ClientError) as error:
         natslab.attach(f"http://{address}")
-    assert isinstance(error.value, ResponseTooLarge)
+    assert isinstance(error.value, ResponseTooLarge) and not caplog.records
 
 
 @pytest.mark.slow
