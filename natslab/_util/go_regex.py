@@ -1,164 +1,107 @@
 """Compile a regular expression as Go reads it, because the nats CLI's flags take those.
 
-Python reads some of them differently without an error, such as `[[:digit:]]`, `\\w` and `$`. So each part is
-rewritten in a form that means only one thing. What Go refuses and Python accepts, such as a lookahead, keeps
-Python's meaning.
+RE2 has Go's syntax, and matches in linear time. It has no build for Pyodide, so in a browser the expressions
+without groups or repetition are translated for Python's `re`, and the others are refused.
 """
 
 from __future__ import annotations
 
-import contextvars
 import functools
 import re
+from collections.abc import Callable
+from dataclasses import dataclass
 
-#: Each class as the first and last characters of its ranges, in ascending order.
-_POSIX_CLASSES = {
-    "alnum": "09AZaz", "alpha": "AZaz", "ascii": "\0\x7f", "blank": "\t\t  ", "cntrl": "\0\x1f\x7f\x7f",
-    "digit": "09", "graph": "!~", "lower": "az", "print": " ~", "punct": "!/:@[`{~", "space": "\t\r  ",
-    "upper": "AZ", "word": "09AZ__az", "xdigit": "09AFaf",
+_SURROGATE = re.compile("[\ud800-\udfff]")
+_CLASSES = {
+    "alnum": "0-9A-Za-z", "alpha": "A-Za-z", "ascii": r"\0-\x7f", "blank": r"\t ", "cntrl": r"\0-\x1f\x7f",
+    "digit": "0-9", "graph": "!-~", "lower": "a-z", "print": " -~", "punct": r"!-/:-@\[-`{-~",
+    "space": r"\t-\r ", "upper": "A-Z", "word": "0-9A-Z_a-z", "xdigit": "0-9A-Fa-f",
 }  # fmt: skip
-_PERL_CLASSES = {"d": _POSIX_CLASSES["digit"], "s": "\t\n\f\r  ", "w": _POSIX_CLASSES["word"]}
-
-_ESCAPE = r"\\(?:x\{[\da-fA-F]+\}|x\w\w|u\w{4}|U\w{8}|N\{[^}]*\}|0[0-7]{0,2}|[1-7][0-7]{1,2}|\d+|.)"
-_POSIX_CLASS = r"\[:(?P<negated>\^?)(?P<name>.*?):\]"
-_CLASS_PART = re.compile(
-    rf"{_POSIX_CLASS}|\\(?P<perl>[dswDSW])|(?P<first>{_ESCAPE}|.)(?:-(?P<last>{_ESCAPE}|[^\]]))?", re.DOTALL
-)
-_PART = re.compile(
-    r"\\Q(?P<quoted>.*?)(?:\\E|\Z)"
-    r"|\(\?(?P<on>[imsUaux]*)(?:-(?P<off>[imsUx]+))?(?P<scope>[:)])"
-    r"|(?P<reference>\(\?P=\w+\))|(?P<comment>\(\?#[^)]*\))"
-    r"|(?P<group>\((?:\?(?:P?<\w+>|<?[=!]|>|\(\w+\))?)?)"
-    r"|(?P<repeat>[*+?]|\{(?:[0-9]+|[0-9]*,[0-9]*)\})"
-    rf"|{_ESCAPE}|.",
+_ESCAPED_CLASSES = {"d": _CLASSES["digit"], "s": r"\t\n\f\r ", "w": _CLASSES["word"]}
+_OPERATORS = {
+    "|": "|",
+    ".": ".",
+    "^": "^",
+    "$": r"\Z",
+    r"\z": r"\Z",
+    r"\b": r"(?a:\b)",
+    r"\B": r"(?a:(?!\b))",
+}
+_CHARACTER = r"\\x\{[0-9a-fA-F]{1,6}\}|\\x..|\\[0-7]{1,3}|\\.|."
+_MEMBER = re.compile(
+    r"\[:(?P<negated>\^?)(?P<name>.*?):\]|\\(?P<letter>[dswDSW])"
+    rf"|(?P<first>{_CHARACTER})(?:-(?!\]|$)(?P<last>{_CHARACTER}))?",
     re.DOTALL,
 )
-_VERBOSE_SPACE = re.compile(r"(?:[ \t-\r]|#.*)*")
+_PART = re.compile(
+    r"\\Q(?P<quoted>.*?)(?:\\E|\Z)|\[(?P<negated>\^?+)(?P<members>(?:\[:.*?:\]|\\.|.)(?:\[:.*?:\]|\\.|[^\]])*+)\]"
+    rf"|(?P<refused>[(*+?]|\{{[0-9]+,?[0-9]*\}})|{_CHARACTER}",
+    re.DOTALL,
+)
 
-#: While this is true, groups and repetition are refused: Python's matching can then take for ever, and
-#: holds the GIL meanwhile.
-IS_UNTRUSTED = contextvars.ContextVar("is_untrusted", default=False)
+
+@dataclass(frozen=True)
+class GoRegex:
+    """A compiled regular expression."""
+
+    _search: Callable[[str], object]
+
+    def search(self, text: str) -> bool:
+        """Return whether `text` contains a match. As in Go, a byte that is not UTF-8 counts as U+FFFD."""
+        return self._search(_SURROGATE.sub("\ufffd", text)) is not None
 
 
-def compile_go_regex(text: str, *, ignore_case: bool = False) -> re.Pattern[str]:
-    """Return a pattern that finds a match in the same texts as Go's `regexp` does.
-
-    Raises ValueError, with the reason, if the expression is invalid or cannot be translated.
-    """
-    if IS_UNTRUSTED.get() and any(part[0][0] in "(*+?{" for part in _PART.finditer(text)):
-        raise ValueError("( * + ? and {n} are available here only as plain characters, after a backslash")
-    return _compile(text, ignore_case)
+def compile_go_regex(text: str, *, ignore_case: bool = False) -> GoRegex:
+    """Compile a regular expression in Go's syntax. Raises ValueError, with the reason, if it is invalid."""
+    try:
+        import re2
+    except ModuleNotFoundError:
+        return _compile_plain(text, ignore_case)
+    options = re2.Options()
+    options.case_sensitive, options.log_errors = not ignore_case, False
+    try:
+        return GoRegex(re2.compile(text, options).search)
+    except re2.error as e:
+        raise ValueError(e.args[0].decode(errors="replace")) from None
 
 
 @functools.lru_cache(maxsize=64)
-def _compile(text: str, ignore_case: bool) -> re.Pattern[str]:
+def _compile_plain(text: str, ignore_case: bool) -> GoRegex:
+    """Compile an expression without RE2. Raises ValueError for a group or repetition, which could hang."""
     try:
-        return re.compile(_translate(text, {"i"} if ignore_case else set()))
+        return GoRegex(re.compile(_PART.sub(_translate_part, text), re.IGNORECASE * ignore_case).search)
     except re.error as e:
         raise ValueError(e.msg) from None  # its position is one in the translation
-    except (OverflowError, RecursionError):
-        raise ValueError("it is too large") from None
 
 
-def _translate(text: str, flags: set[str]) -> str:
-    """Return the expression in Python's syntax, with its flags applied to each part. Raises ValueError."""
-    parts: list[str] = []
-    outer_flags: list[set[str]] = []
-    position, follows_flags = 0, False
-    while True:
-        if "x" in flags and (space := _VERBOSE_SPACE.match(text, position)):
-            position = space.end()
-        if not (match := _PART.match(text, position)):
-            return "".join(parts)
-        part, position = match[0], match.end()
-        if match["scope"]:
-            if match["scope"] == ":":
-                outer_flags.append(flags)
-                parts.append("(?:")
-            flags = (flags | {*match["on"]}) - {*(match["off"] or "")}  # U changes only a match's length
-        elif match["group"]:
-            outer_flags.append(flags)
-            parts.append(re.sub(r"^\(\?<(?=\w)", "(?P<", part))
-        elif part == ")":
-            flags = outer_flags.pop() if outer_flags else flags
-            parts.append(part)
-        elif match["repeat"]:
-            if follows_flags:
-                raise ValueError(f"{part} has nothing to repeat")
-            if re.search(r"\{,|[{,]0[0-9]", part):
-                raise ValueError(f"{part} is plain text in Go; write a repetition such as {{0,3}}, or \\{{")
-            parts.append(part)
-        elif match["quoted"] is not None:
-            parts += (_apply_case(re.escape(character), flags) for character in match["quoted"])
-        elif part == "[":
-            part, position = _translate_class(text, position, flags)
-            parts.append(_apply_case(part, flags))
-        elif not match["comment"]:
-            parts.append(_translate_atom(part, flags))
-        follows_flags = match["scope"] == ")" or match["quoted"] == ""
+def _translate_part(part: re.Match[str]) -> str:
+    if part["refused"]:
+        raise ValueError("( * + ? and {n} are available here only as plain characters, after a backslash")
+    if part["quoted"] is not None:
+        return re.escape(part["quoted"])
+    if part["members"]:
+        members = "|".join(map(_translate_member, _MEMBER.finditer(part["members"])))
+        return f"(?{'!' if part['negated'] else '='}{members})(?s:.)"
+    if part[0] in ("[", ")"):
+        raise ValueError(f"{part[0]} has no partner")
+    return _OPERATORS.get(part[0]) or (
+        part[0] if part[0] == r"\A" else _MEMBER.sub(_translate_member, part[0])
+    )
 
 
-def _apply_case(part: str, flags: set[str]) -> str:
-    return f"(?i:{part})" if "i" in flags else part
+def _translate_member(member: re.Match[str]) -> str:
+    """Translate a character, a range or a named class into a class. Raises ValueError."""
+    if member["first"]:
+        return f"[{'-'.join(map(_translate_character, filter(None, member.group('first', 'last'))))}]"
+    letter = member["letter"] or ""
+    if not (ranges := _ESCAPED_CLASSES.get(letter.lower()) or _CLASSES.get(member["name"])):
+        raise ValueError(f"{member[0]} is not a class")
+    return f"[{'^' if member['negated'] or letter.isupper() else ''}{ranges}]"
 
 
-def _translate_atom(part: str, flags: set[str]) -> str:
-    """Translate an anchor, a `|`, or what matches one character or repeats a group's text."""
-    if re.fullmatch(r"\\[dswDSW]", part):
-        return _apply_case(_translate_class(f"{part}]", 0, flags)[0], flags)
-    boundary = r"\b" if "u" in flags else r"(?a:\b)"
-    fixed = {
-        "|": "|",
-        ".": "(?s:.)" if "s" in flags else ".",
-        "^": "(?m:^)" if "m" in flags else r"(?:\A)",
-        "$": "(?m:$)" if "m" in flags else r"(?:\Z)",
-        r"\z": r"(?:\Z)",
-        r"\b": boundary,
-        r"\B": f"(?!{boundary})",
-    }
-    return fixed.get(part) or _apply_case(part if part[0] == "(" else _translate_character(part), flags)
-
-
-def _translate_character(part: str) -> str:
-    """Translate a character or an escape sequence. Raises ValueError."""
-    if part in (r"\p", r"\P"):
-        raise ValueError(r"natslab has no Unicode classes such as \pL; list the characters in brackets")
-    if part == "\\":
+def _translate_character(text: str) -> str:
+    if text == "\\":
         raise ValueError("it ends with a backslash")
-    if part.startswith(r"\x{"):
-        return rf"\U{min(int(part[3:-1], 16), 0xFFFFFFFF):08x}"
-    if re.fullmatch(r"\\(?:0|[0-7]{2,3})", part):  # octal; in Python, two digits refer to a group
-        return rf"\u{int(part[1:], 8):04x}"
-    return part if part[0] == "\\" else re.escape(part)
-
-
-def _translate_class(text: str, position: int, flags: set[str]) -> tuple[str, int]:
-    """Translate the class whose contents begin at `position`; also return its end. Raises ValueError."""
-    is_negated = text.startswith("^", position)
-    start = position = position + is_negated
-    members, complements = "", []
-    while position == start or not text.startswith("]", position):
-        if not (match := _CLASS_PART.match(text, position)):
-            raise ValueError("a [ has no ]")
-        position = match.end()
-        if match["first"]:
-            members += "-".join(_translate_character(end) for end in match.group("first", "last") if end)
-        elif match["perl"] and "u" in flags:
-            members += match[0]
-        else:
-            ends = (
-                _PERL_CLASSES[match["perl"].lower()] if match["perl"] else _POSIX_CLASSES.get(match["name"])
-            )
-            if ends is None:
-                raise ValueError(f"{match[0]} is not a class")
-            ranges = "".join(
-                f"{re.escape(a)}-{re.escape(b)}" for a, b in zip(ends[::2], ends[1::2], strict=True)
-            )
-            if match["negated"] or (match["perl"] or "").isupper():
-                complements.append(f"[^{ranges}]")  # as ranges, it would have K by the Kelvin sign's case
-            else:
-                members += ranges
-    if not complements:
-        return f"[{'^' * is_negated}{members}]", position + 1
-    options = "|".join([*complements, *[f"[{members}]"] * bool(members)])
-    return f"(?:(?{'!' if is_negated else '='}{options})(?s:.))", position + 1
+    if text.startswith(r"\x{") and text.endswith("}"):
+        return rf"\U{text[3:-1]:0>8}"
+    return text if text[0] == "\\" else re.escape(text)

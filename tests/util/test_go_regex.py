@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import random
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -32,12 +33,10 @@ GO = [
     ("(?s:a.)(?<last>.)", "a\nb", "ab\n"),
     (r"^\B$", "", "a"),
     ("[a&&b[]", "&", "c"),
-]
-ONLY_PYTHON = [
-    ("[[:digit:]](?=x)", "1x", "1y"),
-    (r"(a)\1(?P<b>b)(?P=b)", "aabb", "abb"),
-    ("(?x) a + # [ \n b", "aab", "a b"),
-    (r"(?u)^\w\b", "é", "-"),
+    (r"^\p{Greek}\pL$", "αé", "aé"),
+    ("a{,3}", "a{,3}", "aaa"),
+    ("^a.b$", "a\udcffb", "ab"),
+    ("^(a+)+$", "aaa", "a" * 100 + "!"),
 ]
 PARTS = (
     r"a b K k é É 1 - ] [ [^ ^ $ . * + ? | ( ) (?: (?i) (?s) (?m) (?U) (?-i) (?i: (?<n> { } , {2} {1,} {,2} "
@@ -58,21 +57,33 @@ func main() {
 }"""
 
 
-@pytest.mark.parametrize(("pattern", "hit", "miss"), [*GO, *ONLY_PYTHON])
+@pytest.mark.parametrize(("pattern", "hit", "miss"), GO)
 def test_an_expression_finds_what_it_means(pattern: str, hit: str, miss: str) -> None:
     assert compile_go_regex(pattern).search(hit) and not compile_go_regex(pattern).search(miss)
 
 
-@pytest.mark.parametrize(
-    "pattern", [r"\pL", r"[\p{Greek}]", "a{,3}", "[[:digits:]]", "[a", "a*(?i)+", "(", "\\"]
-)
-def test_what_cannot_be_translated_is_refused(pattern: str) -> None:
+@pytest.fixture(params=["with RE2", "without RE2"])
+def has_re2(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
+    if request.param == "without RE2":  # as on the site
+        monkeypatch.setitem(sys.modules, "re2", None)
+    return request.param == "with RE2"
+
+
+@pytest.mark.parametrize("pattern", ["a(?=x)", r"(a)\1", "[[:digits:]]", "[a", "[b-a]", "(", "a)", "\\"])
+def test_what_go_refuses_is_refused(pattern: str, has_re2: bool, capfd: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(ValueError, match=r"\w"):
         compile_go_regex(pattern)
+    assert not capfd.readouterr().err
+
+
+def test_plain_expression_needs_no_re2(has_re2: bool) -> None:
+    regex = compile_go_regex(r"^[[:alpha:]é]\d\Q+\E\x{e9}$|\bx[^\W.-]", ignore_case=True)
+    assert all(map(regex.search, ["É1+É", "éXa"]))
+    assert not any(map(regex.search, ["a٣+é", "a1+é\n", "axa", "x-"]))
 
 
 @pytest.mark.slow
-def test_random_expressions_agree_with_go(tmp_path: Path) -> None:
+def test_random_expressions_agree_with_go(tmp_path: Path, has_re2: bool) -> None:
     rng = random.Random(1)
     patterns = ["".join(rng.choices(PARTS.split(), k=rng.randint(1, 6))) for _ in range(4000)]
     texts = ["".join(rng.choices("abKkéÉ1٣-][{,: \n\v_&\\", k=rng.randint(0, 4))) for _ in range(80)]
@@ -86,7 +97,11 @@ def test_random_expressions_agree_with_go(tmp_path: Path) -> None:
         try:
             compiled = compile_go_regex(pattern)
         except ValueError:
+            assert not has_re2, pattern
             continue
-        assert [bool(compiled.search(text)) for text in texts] == expected, pattern
+        for text, is_found in zip(texts, expected, strict=True):
+            # RE2 also finds \B between the bytes of one character.
+            if text.isascii() or not has_re2 or r"\B" not in pattern:
+                assert compiled.search(text) == is_found, (pattern, text)
         compared += 1
-    assert compared > 1500
+    assert compared > (1500 if has_re2 else 800)

@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from natslab._util.go_regex import GoRegex
 from natslab._util.subjects import matches
 from natslab._util.times import parse_timestamp
 from natslab.clients.keyvalue import PUT, parse_operation
@@ -159,5 +160,5 @@ def _has_header(message: Entry, conditions: tuple[str, ...]) -> bool:
     )
 
 
-def _has_payload(message: Entry, patterns: list[re.Pattern[str]]) -> bool:
+def _has_payload(message: Entry, patterns: list[GoRegex]) -> bool:
     return any(pattern.search(to_text(message.payload)) for pattern in patterns)

@@ -37,7 +37,7 @@ _MAX_DEPTH = 50  # levels of brackets, calls and prefix operators
 _MAX_WORK = 1_000_000  # steps of one evaluation: numbers of ranges, and tokens of a predicate for each item
 _ITEM_COST = 4  # steps that each item costs beside its predicate
 _STRING_OPERATORS: dict[str, Callable[[str, str], bool]] = {
-    "matches": lambda a, b: compile_go_regex(b).search(a) is not None,
+    "matches": lambda a, b: compile_go_regex(b).search(a),
     "contains": lambda a, b: b in a,
     "startsWith": str.startswith,
     "endsWith": str.endswith,

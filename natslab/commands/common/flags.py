@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.go_regex import compile_go_regex
+from natslab._util.go_regex import GoRegex, compile_go_regex
 from natslab._util.times import parse_duration
 from natslab.commands.common.locations import scheme_of
 from natslab.errors import CommandError
@@ -198,7 +198,7 @@ def require_force(force: bool, message: str, remedy: str) -> None:
         )
 
 
-def compile_regex(text: str, flag: str, *, ignore_case: bool = False) -> re.Pattern[str]:
+def compile_regex(text: str, flag: str, *, ignore_case: bool = False) -> GoRegex:
     """Compile a regular expression as the CLI reads it. Raises CommandError, which names `flag`."""
     try:
         return compile_go_regex(text, ignore_case=ignore_case)

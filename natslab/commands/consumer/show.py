@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 import time
 from typing import Any
 
 import click
 
 from natslab._util.escaping import one_line
+from natslab._util.go_regex import GoRegex
 from natslab._util.text import format_count, format_ns
 from natslab._util.times import unix_time
 from natslab.clients.jsapi import Api
@@ -245,7 +245,7 @@ async def find_consumers(
     return stream, [c for c in online if _matches_flags(c, filters, leader) != flags["invert"]]
 
 
-def _matches_flags(details: dict[str, Any], flags: dict[str, Any], leader: re.Pattern[str]) -> bool:
+def _matches_flags(details: dict[str, Any], flags: dict[str, Any], leader: GoRegex) -> bool:
     """Return whether a consumer's info passes every filter flag that is set; --invert is not applied."""
     info, now = decode(ConsumerReport, details), time.time()
     push, last = bool(info.config.deliver_subject), info.delivered.last_active or info.created
@@ -256,7 +256,7 @@ def _matches_flags(details: dict[str, Any], flags: dict[str, Any], leader: re.Pa
         not flags["push"] or push,
         not flags["bound"] or info.push_bound,
         not flags["pinned"] or any(group.pinned_client_id for group in info.priority_groups),
-        flags["leader"] is None or leader.search(info.cluster.leader) is not None,
+        flags["leader"] is None or leader.search(info.cluster.leader),
         flags["api_level"] is None or info.config.api_level >= flags["api_level"],
         flags["idle"] is None or now - unix_time(last) >= flags["idle"],
         flags["created"] is None or now - unix_time(info.created) >= flags["created"],

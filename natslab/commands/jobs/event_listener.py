@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Callable
 from typing import Any
 
@@ -11,6 +10,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab._util.escaping import escape_json, json_text, one_line
+from natslab._util.go_regex import GoRegex
 from natslab.clients.barrier import sync
 from natslab.clients.jsapi import Api
 from natslab.commands.common import client_errors
@@ -33,7 +33,7 @@ class Events(Handle):
 
     counted = "event", "events"
 
-    def __init__(self, context: Context, flags: dict[str, Any], pattern: re.Pattern[str]) -> None:
+    def __init__(self, context: Context, flags: dict[str, Any], pattern: GoRegex) -> None:
         super().__init__(context, "events", "events", flags["count"] or 0)
         self._flags = flags
         self._pattern = pattern

@@ -178,12 +178,12 @@ async def check_request(
             check.say("critical", f"no reply within {format_seconds(context.timeout)}")
             return check.done()
     took = time.perf_counter() - started
-    if match_payload and pattern.search(reply.data.decode("utf-8", "replace")) is None:
+    if match_payload and not pattern.search(reply.data.decode("utf-8", "replace")):
         check.say("critical", f"the payload does not match {match_payload}")
     for text in match_headers:
         key, _, value = text.partition(":")
         actual = (reply.headers or {}).get(key.strip())
-        if actual is None or compile_regex(value.strip(), "--match-headers").search(str(actual)) is None:
+        if actual is None or not compile_regex(value.strip(), "--match-headers").search(str(actual)):
             check.say("critical", f"the header {key.strip()} does not match {value.strip()}")
     check.limits(
         f"reply {'later than' if took >= (response_warn or response_critical or took + 1) else 'within'} "

@@ -324,7 +324,7 @@ async def check_message(
         if limit and age > limit:
             check.say(level, f"older than {format_seconds(limit)}")
             break
-    if pattern.search(data.decode("utf-8", "replace")) is None:
+    if not pattern.search(data.decode("utf-8", "replace")):
         check.say("critical", f"does not match {content}")
     if check.ok:
         check.say("ok", f"valid message on {one_line(stream)} > {one_line(subject)}")

@@ -12,6 +12,7 @@ import click
 from nats.aio.msg import Msg
 
 from natslab._util.escaping import one_line
+from natslab._util.go_regex import GoRegex
 from natslab._util.text import format_size
 from natslab.clients.barrier import sync
 from natslab.commands.common.context import Context
@@ -212,7 +213,7 @@ API = WATCH.group("api", help="Monitor the JetStream API.")
 class _ApiRequestWatch(Watching):
     """A background watch that counts JetStream API requests by (request type, account, asset)."""
 
-    def __init__(self, context: Context, flags: dict[str, Any], account: re.Pattern[str]) -> None:
+    def __init__(self, context: Context, flags: dict[str, Any], account: GoRegex) -> None:
         super().__init__(context, "watch", self._make_table, _INTERVAL)
         self.counts: dict[tuple[str, str, str], int] = {}
         self._times: dict[tuple[str, str, str], deque[float]] = {}

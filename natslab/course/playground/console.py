@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from natslab._util.escaping import escape_controls, one_line
-from natslab._util.go_regex import IS_UNTRUSTED
 from natslab.commands import Command
 from natslab.commands.common.context import mask_credentials
 from natslab.commands.common.results import Help, Result
@@ -22,15 +21,13 @@ from natslab.commands.jobs.job import Handle
 from natslab.course.playground import command_rules
 from natslab.course.playground.panel import Line
 from natslab.errors import Cancelled, CommandError, NatslabError
-from natslab.loop import INHERITED_VARIABLES, Interrupter, loop
+from natslab.loop import Interrupter, loop
 from natslab.runtime.lab import Lab
 
 MAX_RUNNING = 12  # commands and jobs
 MAX_ENTRIES = 1000
 MAX_HISTORY = 100
 MAX_OUTPUT = 20_000  # characters
-
-INHERITED_VARIABLES.append(IS_UNTRUSTED)
 
 
 @dataclass(eq=False)
@@ -116,7 +113,6 @@ class Console:
         first, era = self._prepare(lines[0], lab, check, is_step), self._era
 
         def run_all() -> None:
-            IS_UNTRUSTED.set(True)
             entry = self._run(first, lab)
             for line in lines[1:]:
                 if entry.state != "done" or era != self._era:

@@ -1,5 +1,6 @@
 """Typed commands on real servers, in the sandbox and in a shop."""
 
+import sys
 import threading
 import time
 
@@ -74,11 +75,12 @@ def test_running_commands_are_limited_but_can_still_be_killed(sandbox, monkeypat
     assert type_in(sandbox, "nats sub a").state == "done"
 
 
-def test_a_pattern_that_could_take_for_ever_is_refused_here_only(sandbox):
+def test_no_pattern_can_take_for_ever(sandbox, monkeypatch):
+    assert "10059" in type_in(sandbox, "nats errors ls '(.*)*!!|^100+59'").output
+    monkeypatch.setitem(sys.modules, "re2", None)  # as on the site
     for line in ("nats errors ls '(.*)*!'", "nats events --filter 'a+'"):
         assert "backslash" in type_in(sandbox, line).output
-    assert type_in(sandbox, "nats errors ls '^10059|[xy]\\+'").state == "done"
-    assert "10059" in str(sandbox.lab.run("nats errors ls '^100+59'"))
+    assert "10059" in type_in(sandbox, "nats errors ls '^10059|[xy]\\+'").output
 
 
 def test_the_notebook_publishes_nothing_after_the_fault_that_ended_a_publisher(sandbox):
