@@ -481,7 +481,7 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
         runs=[],
         disputed={},
         **dict.fromkeys(("dseq", "repeats", "accounted", "waiting", "unlisted", "horizon"), 0),
-        **dict.fromkeys(("untracked_redelivered", "file_pending", "file_dseq"), 0),
+        **dict.fromkeys(("untracked_redelivered", "file_pending", "file_consumer_seq"), 0),
     )
     ledger.entries.append(Entry("reset", old.stream, old.name, seq))
 
