@@ -84,9 +84,8 @@ def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path)
     assert hrefs == {"../notebooks/80-news.html#your-turn-only-sport", "../index.html"}
     reference = "".join(path.read_text(encoding="utf-8") for path in built.glob("build/site/api/*.html"))
     entries = [entry for page in api.list_entries().values() for entry in page]
-    names = {
-        entry.name.lstrip("_") for entry in entries if not inspect.ismodule(entry.target)
-    }  # as in Sphinx
+    # Sphinx drops a leading underscore from an id.
+    names = {entry.name.lstrip("_") for entry in entries if not inspect.ismodule(entry.target)}
     for name, target, members in entries:
         names |= {f"{target.__name__ if inspect.ismodule(target) else name}.{member}" for member in members}
     assert {"natslab.Lab.cut", "natslab.events.Pub"} <= names
