@@ -3,6 +3,7 @@
 import re
 import sys
 import tomllib
+from importlib import metadata
 from pathlib import Path
 
 import pytest
@@ -40,9 +41,21 @@ def test_every_requirement_is_pinned_within_its_range(system):
                 assert pin and pin in required.specifier, f"{required} on Python {python}: {REMEDY}"
 
 
+def find_dependencies(name, *extras):
+    """Return the names of the packages that an installed package needs with these extras, at any depth."""
+    pending, seen = [(name, extra) for extra in extras], set()
+    while pending:
+        seen.add(current := pending.pop())
+        name, extra = current
+        for required in map(Requirement, metadata.requires(name) or ()):
+            if not required.marker or required.marker.evaluate({"extra": extra}):
+                pending += {(canonicalize_name(required.name), own) for own in ("", *required.extras)} - seen
+    return {name for name, _ in seen}
+
+
 @pytest.mark.slow
 @pytest.mark.skipif(Path(sys.prefix, "constraints.txt").exists(), reason="`make oldest` has other pins")
 def test_the_tests_run_with_the_pinned_versions():
-    pins = read_pins()
-    # A contributor may have installed further tools.
-    assert {name: version for name, version in find_unpinned(sys.executable).items() if name in pins} == {}
+    # `make gate` does not update other packages, such as those that an earlier `make soak` has installed.
+    needed = find_dependencies("natslab", "lab", "test")
+    assert {name: version for name, version in find_unpinned(sys.executable).items() if name in needed} == {}
