@@ -348,7 +348,7 @@ def test_many_live_views_get_the_timeline_less_often(
         {"width": NARROW},
         {"title": "Other"},
         {"lab": "shop"},
-        {"foreign": True},
+        {"is_attached": True},
         {"sources": "reports"},
         {"servers": [("n1", "down")]},
         {"legend": [Legend("done", "tick", "acked", 2)]},
