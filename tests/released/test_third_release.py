@@ -76,8 +76,15 @@ def test_pytest_suite_keeps_its_results_and_artifacts():
     assert saved >= {"lab.tape", "lab.html", "server-n1.log", "program-prices.log"}
 
 
+def upgrade_the_challenge():
+    """Take the step of docs/upgrading.md for the import in the teacher's challenge."""
+    source = Path("course/challenges/tripler/scenario.py")
+    source.write_text(source.read_text().replace("natslab.challenges.", "natslab.course.challenges."))
+
+
 @pytest.mark.slow
 def test_course_keeps_its_work_and_the_teachers_challenge():
+    upgrade_the_challenge()
     lesson = "01-publish-subscribe.ipynb"
     terminal("lessons", "course")
     assert Path("course", lesson).read_bytes() == (SAMPLES / "course" / lesson).read_bytes()
@@ -92,6 +99,7 @@ def test_course_keeps_its_work_and_the_teachers_challenge():
 @pytest.mark.slow
 @pytest.mark.parametrize(("file", "stage"), [("scenario.py", "triples"), ("judge.py", "greets")])
 def test_challenge_with_a_former_import_path_is_listed_and_names_the_line(file, stage):
+    upgrade_the_challenge()
     source = Path("course/challenges/tripler", file)
     source.write_text(f"\nfrom natslab.challenges.workloads import store\n{source.read_text()}")
     assert "tripler" in terminal("challenge", "ls", cwd="course")
