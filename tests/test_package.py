@@ -75,7 +75,7 @@ def test_mypy_finds_the_types_in_the_wheel(wheel: Path, tmp_path: Path) -> None:
     venv.create(tmp_path / "venv")
     (packages,) = (tmp_path / "venv").glob("lib/*/site-packages")
     zipfile.ZipFile(wheel).extractall(packages)
-    lines = ["from natslab import Lab, events", "events.Pub, Lab.up(3)", "events.Snap(what=1)"]
+    lines = ["from natslab import Lab, events", "events.Pub, Lab.up(3)", "Lab.up(events.Pub)"]
     (tmp_path / "program.py").write_text("\n".join(lines))
     python = tmp_path / "venv" / "bin" / "python"
     done = subprocess.run(
