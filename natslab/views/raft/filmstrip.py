@@ -71,7 +71,7 @@ def moments(state: State) -> Film:
         )
     election = next((e for e in reversed(group.elections) if e.won and e.before), None)
     if election is None and group.by == "monitoring":
-        server = f"nats-server {group._unsupported_version or 'in this version'}"
+        server = f"nats-server {group.unsupported_version or 'in this version'}"
         return Film(
             f"natslab cannot decode the RAFT messages of {server}, so it has no election to show.",
             note="The view without --film still shows the leader. A filmstrip needs a lab that has only run "

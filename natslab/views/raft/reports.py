@@ -43,7 +43,7 @@ def apply_group_report(state: State, event: Snap) -> None:
         state.groups.pop(group.name, None)
         return
     group.type, group.by = str(data.get("type") or group.type), str(data.get("by") or group.by)
-    group._unsupported_version = str(data.get("unsupported_version") or "")
+    group.unsupported_version = str(data.get("unsupported_version") or "")
     group.stream, group.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
     peers = [str(p) for p in data.get("peers") or []]
     if peers and peers != group.peers:
