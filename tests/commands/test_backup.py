@@ -43,12 +43,12 @@ def consumer_state(lab: Lab) -> dict[str, Any]:
     async def ask() -> dict[str, Any]:
         return await Api(await lab.client("you")).call("CONSUMER.INFO.ORDERS.W")
 
-    said = lab.run_coroutine(ask())
+    info = lab.run_coroutine(ask())
     fields = ("delivered", "ack_floor", "num_ack_pending", "num_pending")
-    out = {k: said[k] for k in fields}
+    out = {k: info[k] for k in fields}
     for k in ("delivered", "ack_floor"):
         out[k] = {a: b for a, b in out[k].items() if a != "last_active"}
-    return out | {"config": {k: v for k, v in said["config"].items() if k != "metadata"}}
+    return out | {"config": {k: v for k, v in info["config"].items() if k != "metadata"}}
 
 
 @pytest.mark.usefixtures("orders")

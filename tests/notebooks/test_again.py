@@ -36,7 +36,7 @@ def test_every_prediction_variant_has_a_valid_answer(path: Path, shell: Interact
     notebook = json.loads(path.read_bytes())
     for name in find_reviewed_predictions(notebook):
         questions = again.questions(notebook, name)
-        assert len({one.prediction.text for one in questions}) == len(questions), (
+        assert len({question.prediction.text for question in questions}) == len(questions), (
             f"{name} is asked twice alike"
         )
         # What the child process of `natslab test` calls, without starting Python for each variant.

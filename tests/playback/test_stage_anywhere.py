@@ -40,5 +40,5 @@ def test_styles_are_self_contained_and_scoped() -> None:
     plain = re.sub(r"/\*.*?\*/", "", STYLES, flags=re.DOTALL)
     heads = [head for head in re.findall(r"([^{};]+)\{", plain) if head.strip()[:1] != "@"]
     selectors = [one.strip() for head in heads for one in re.split(r",(?![^()]*\))", head)]
-    unscoped = {one for one in selectors if not re.search(r"\.(natslab|nl)\b", one)}
+    unscoped = {selector for selector in selectors if not re.search(r"\.(natslab|nl)\b", selector)}
     assert unscoped <= {"from", "to"}, "the steps of an animation are no selectors"

@@ -594,8 +594,8 @@ def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
         for i in range(5):
             lab.run_coroutine(js.publish("sensors.a", b"%d" % i))
         state = until(lab, "ALL", lambda s: behind(s, s.links[0]) == 5)
-        said = lab.run_coroutine(hub.stream_info("ALL")).sources
-        assert [source.lag for source in said] == [0], "its server cannot know better"
+        sources = lab.run_coroutine(hub.stream_info("ALL")).sources
+        assert [source.lag for source in sources] == [0], "its server cannot know better"
         assert mirrors.describe(state) == snapshot
         lab.heal()
         state = until(lab, "ALL", lambda s: s.streams["ALL"].messages == 6 and not behind(s, s.links[0]))

@@ -135,8 +135,8 @@ def test_shared_view_is_escaped_and_newest_teacher_wins(teacher, join, vote):
     vote(card.member, "5")
     until(
         lambda: all(
-            one.roster.tally(predictions.parse_prediction("copies", PREDICTION)).voted
-            for one in (teacher, second)
+            card.roster.tally(predictions.parse_prediction("copies", PREDICTION)).voted
+            for card in (teacher, second)
         )
     )
     run(Member.leave(second))

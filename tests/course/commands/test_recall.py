@@ -65,7 +65,9 @@ def test_each_recall_uses_different_numbers(folder: Path, monkeypatch: pytest.Mo
     for _ in range(4):
         card = parse("natslab recall").run()
         assert isinstance(card, RecallCard)
-        asked.append(next(one.prediction for one in card.questions if one.prediction.id == "copies"))
+        asked.append(
+            next(question.prediction for question in card.questions if question.prediction.id == "copies")
+        )
         card.say("1")
     assert [prediction.text.partition(" ")[0] for prediction in asked] == ["3", "4", "7", "3"]
 

@@ -39,7 +39,7 @@ def test_variant_reuses_the_reasons_by_option_position() -> None:
 
 def test_variant_values_may_be_strings_and_tuples() -> None:
     cell = "x: for who, n in ('ann', 1), ('ben', 2)\nHow often does {who} get it?\n---\nn"
-    assert [one.prediction.text for one in again.parse_variants(cell)] == [
+    assert [variant.prediction.text for variant in again.parse_variants(cell)] == [
         "How often does ann get it?",  # not a message
         "How often does ben get it?",  # not a message
     ]

@@ -99,7 +99,7 @@ def test_task_solution_is_the_last_one_above_its_check() -> None:
 
 def test_prediction_description_includes_its_setting() -> None:
     prediction = "%%natslab predict copies\nFive clients listen. How many copies leave the server?\n- 1\n- 5"
-    assert [one.about for one in editions.find_exercises(notebook(prediction))] == [
+    assert [exercise.about for exercise in editions.find_exercises(notebook(prediction))] == [
         "Five clients listen. How many copies leave the server?"  # not a message
     ]
 

@@ -75,7 +75,7 @@ def test_patient_can_be_diagnosed_and_cured(seed):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("name", [one.__name__ for one in DEFECTS if one(Plan(Random(1))).rule])
+@pytest.mark.parametrize("name", [defect.__name__ for defect in DEFECTS if defect(Plan(Random(1))).rule])
 def test_doctor_finds_the_defect_with_default_timings(name, monkeypatch):
     monkeypatch.undo()
     rule = Patient(SEEDS[name]).case.rule

@@ -24,7 +24,7 @@ def sooner(monkeypatch):
 
 
 def rules_and_levels(there):
-    return [(one.rule, one.level) for one in there.refresh().findings]
+    return [(finding.rule, finding.level) for finding in there.refresh().findings]
 
 
 @pytest.mark.slow

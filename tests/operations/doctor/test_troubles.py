@@ -34,7 +34,7 @@ def sooner(monkeypatch):
 
 
 def rules_and_names(there):
-    return {(one.rule, one.name) for one in there.refresh().findings}
+    return {(finding.rule, finding.name) for finding in there.refresh().findings}
 
 
 @pytest.mark.parametrize(
