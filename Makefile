@@ -60,7 +60,7 @@ test: ruff  ## run ruff, the fast tests and six lessons: four to six minutes
 unit: $(STAMP)  ## run the tests that T selects, as in T=tests/test_docs.py
 	$(PYTEST) -n $(WORKERS) $(BY_FILE) -m 'not soak' $(or $(T),$(SERVER_TESTS))
 
-gate: lint  ## run what CI runs: about an hour, but it stops at once if lint fails
+gate: lint  ## run what CI runs; it stops at once if lint fails
 	@$(call run_targets,$(GATE)); $(list_missing); $(report_targets)
 
 test-all: export SKIP_UNUSED =
