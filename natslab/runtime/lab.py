@@ -918,11 +918,14 @@ class Lab(metaclass=_LabType):
     async def reconnected(self, timeout: float = 3.0) -> None:
         """Make the auth callout, if any, serve again, and wait for the lab's clients to reconnect.
 
-        It gives up on the clients silently after `timeout` seconds.
+        It gives up on the clients silently after `timeout` seconds. It also waits for natslab's own
+        subscriptions, without which the tape would lack the first acks and advisories.
         """
         if self.fleet.callout:
             await self.fleet.callout.serve()
-        await self.hub.wait_reconnected(timeout)
+        running = [name for name, server in self.fleet.servers.items() if server.state == "up"]
+        watchers = map(self.fleet.connections.flush_watcher, running)
+        await asyncio.gather(self.hub.wait_reconnected(timeout), *watchers)
 
     def run(self, command: str, body: str | None = None) -> Any:
         """Run one command on this lab, wait for it, and return its result. Nothing is printed.

@@ -10,6 +10,7 @@ import pytest
 
 from natslab.loop import loop, run
 from natslab.runtime.lab import Lab
+from natslab.tape.event import Ack
 from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT, wait_until
 
@@ -101,3 +102,22 @@ def test_a_report_from_before_a_restart_loses_no_messages():
 
         assert not [event for event in run(deliver_late()) if getattr(event, "what", "") == "stream"]
         assert lab.view("stream", "S").state.streams["S"].kept == [1, 2]
+
+
+@pytest.mark.slow
+def test_an_ack_right_after_a_restart_is_observed():
+    async def publish_and_ack(lab):
+        async with await nats.connect(**lab.login) as client:
+            js = client.jetstream()
+            await js.add_stream(name="S", subjects=["s"])
+            await js.publish("s", b"x")
+            subscription = await js.pull_subscribe("s", "C")
+            (message,) = await subscription.fetch(1, timeout=TIMEOUT)
+            await message.ack_sync(TIMEOUT)
+
+    with Lab.start() as lab:
+        lab.server("n1").restart()
+        run(publish_and_ack(lab))
+        lab.settle(TIMEOUT)
+        acks = [event for event in lab.tape.between(0, lab.tape.head) if isinstance(event, Ack)]
+        assert [(ack.seq, ack.verb, ack.how) for ack in acks] == [(1, "ack", "observed")]

@@ -68,6 +68,7 @@ def test_acks_are_observed_while_another_consumer_is_throttled(is_long: bool, mo
         async with watching() as w:
             flag = json.dumps({"feature_flags": {"js_ack_fc_v2": is_long}})
             await configure(w.fleet, flag, ["n1"], reset=False, force=True)
+            await w.fleet.connections.flush_watcher("n1")
             sub = await start(w, 1)
             js = (await w.connect("b")).jetstream()
             other = await js.pull_subscribe("s.>", "BUSY", stream="S")
@@ -293,6 +294,7 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
             else:
                 await server.restart()
             await w.hub.wait_reconnected(TIMEOUT)
+            await w.fleet.connections.flush_watcher("n1")
             again = await sub.fetch(2, timeout=TIMEOUT)
             assert w.tape.now() - delivered < 10
             for message in again:

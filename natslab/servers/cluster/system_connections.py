@@ -134,15 +134,19 @@ class SystemConnections:
         nats-server 2.15.1 can crash if a client subscribes to an imported stream during a reload.
         """
         async with self._reload_lock:
-            for (role, _), client in list(self._clients.items()):
-                if role == "watcher" and nats_py.server_info(client).get("server_name") == server:
-                    with contextlib.suppress(TimeoutError, nats.errors.Error):
-                        async with asyncio.timeout(REQUEST_TIMEOUT):
-                            while client.is_reconnecting or client.is_connecting:  # it resubscribes
-                                await asyncio.sleep(0.01)
-                            for _round in range(2):  # the first PING overtakes buffered data
-                                await client.flush()
+            await self.flush_watcher(server)
             yield
+
+    async def flush_watcher(self, server: str) -> None:
+        """Wait until a server has the watcher's subscriptions, also after a restart, or REQUEST_TIMEOUT."""
+        for (role, _), client in list(self._clients.items()):
+            if role == "watcher" and nats_py.server_info(client).get("server_name") == server:
+                with contextlib.suppress(TimeoutError, nats.errors.Error):
+                    async with asyncio.timeout(REQUEST_TIMEOUT):
+                        while client.is_reconnecting or client.is_connecting:  # it resubscribes
+                            await asyncio.sleep(0.01)
+                        for _round in range(2):  # the first PING overtakes buffered data
+                            await client.flush()
 
     async def request(
         self, connection: Client, subject: str, body: bytes, server: str, timeout: float = REQUEST_TIMEOUT
