@@ -15,9 +15,9 @@ async def handle(*_):
     await began.wait()
     asyncio.get_running_loop().call_later(0.05, handled.set)
 get_ipython().kernel.shell_handlers["comm_msg"] = handle
-print("waiting", flush=True)
+print(end="waiting\\n", flush=True)  # one write, which no flush can divide
 await arrived.wait()"""
-SECOND = "began.set()\nawait handled.wait()\nprint('second')"
+SECOND = "began.set()\nawait handled.wait()\nprint(end='second\\n')"
 
 
 def read_until(client, key, value):
