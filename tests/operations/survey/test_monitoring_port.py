@@ -3,23 +3,30 @@
 import base64
 import itertools
 import json
+import logging
 
 import pytest
 
 import natslab
 from natslab.clients.address import parse_monitoring_addresses
-from natslab.clients.http_get import PORT_HINT, ResponseTooLarge
+from natslab.clients.http_get import PORT_HINT, ResponseTooLarge, get
 from natslab.errors import ClientError, CommandError
 from natslab.loop import run
 from natslab.operations.survey import monitoring_ports
 from tests.kit.external_nats import go
 from tests.kit.monitored import web_server
 from tests.kit.ports import closed_port
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 SECRET = "s3cr3t-pw"
 OK = b"HTTP/1.1 200 OK\r\n\r\n"
 IDENTITY = {"server_id": "X", "server_name": "x", "version": "2.15.1", "now": "2026-01-01T00:00:00Z"}
+
+
+def list_tornado_messages(caplog):
+    """Return what Tornado has logged. asyncio may log at any time about an earlier test's garbage."""
+    return [record.getMessage() for record in caplog.records if record.name.startswith("tornado")]
 
 
 @pytest.mark.slow
@@ -66,7 +73,7 @@ def test_garbage_gets_an_error_with_a_remedy_and_no_secret(response, caplog):
     with web_server(lambda path: [response]) as (address, _), pytest.raises(ClientError) as error:
         go(f"natslab doctor http://me:{SECRET}@{address}/?token={SECRET} --wait 0s")
     assert address in error.value.what and error.value.hint and SECRET not in str(error.value)
-    assert not caplog.records
+    assert not list_tornado_messages(caplog)
 
 
 def test_report_with_a_wrong_detail_gets_an_error_with_a_remedy():
@@ -103,7 +110,34 @@ def test_endless_response_is_cut_off(monkeypatch, caplog, header):
     endless = itertools.chain([head], itertools.repeat(b"10000\r\n" + b" " * 65536 + b"\r\n"))
     with web_server(lambda path: endless) as (address, _), pytest.raises(ClientError) as error:
         natslab.attach(f"http://{address}")
-    assert isinstance(error.value, ResponseTooLarge) and not caplog.records
+    assert isinstance(error.value, ResponseTooLarge) and not list_tornado_messages(caplog)
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        OK + b"12345",
+        b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n12345",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n12345\r\n0\r\n\r\n",
+    ],
+    ids=["until closed", "with a length", "chunked"],
+)
+def test_a_body_may_fill_the_limit_but_not_exceed_it(response):
+    with web_server(lambda path: [response]) as (host, _):
+        (address,) = parse_monitoring_addresses(f"http://{host}")
+        assert run(get(address, "/varz", tls=None, timeout=TIMEOUT, max_bytes=5)) == (200, b"12345")
+        with pytest.raises(ResponseTooLarge):
+            run(get(address, "/varz", tls=None, timeout=TIMEOUT, max_bytes=4))
+
+
+def test_tornado_still_logs_for_others_after_a_request(caplog):
+    async def request_and_log(address):
+        await get(address, "/varz", tls=None, timeout=TIMEOUT, max_bytes=1)
+        logging.getLogger("tornado.general").warning("from Jupyter")
+
+    with web_server(lambda path: [OK]) as (host, _):
+        run(request_and_log(*parse_monitoring_addresses(f"http://{host}")))
+    assert list_tornado_messages(caplog) == ["from Jupyter"]
 
 
 @pytest.mark.slow
