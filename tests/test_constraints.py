@@ -1,6 +1,8 @@
 """constraints.txt pins what pyproject.toml requires, for every Python and system, and the tests use it."""
 
+import os
 import re
+import subprocess
 import sys
 import tomllib
 from importlib import metadata
@@ -39,6 +41,16 @@ def test_every_requirement_is_pinned_within_its_range(system):
             if required.name != "natslab" and (not required.marker or required.marker.evaluate(values)):
                 pin = pins.get(canonicalize_name(required.name))
                 assert pin and pin in required.specifier, f"{required} on Python {python}: {REMEDY}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stamp", [".installed-lab", ".installed"])
+def test_make_installs_natslab_only_with_the_pins(stamp, tmp_path):
+    # `make oldest` passes its own CONSTRAINTS on in MAKEFLAGS.
+    command = ["make", "--dry-run", f"VENV={tmp_path}", str(tmp_path / stamp)]
+    script = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"MAKEFLAGS": ""}, text=True)
+    installations = re.findall(r"pip install [^|&;\n]* -e ", script)
+    assert installations and all(" -c constraints.txt " in line for line in installations), script
 
 
 def find_dependencies(name, *extras):

@@ -64,7 +64,9 @@ def test_the_book_runs(runs):
     assert run.nbval and run.expression == "True"
 
 
-@pytest.mark.parametrize(("failing", "has_tested"), [("ruff", False), ("mypy", False), ("pytest", True)])
+@pytest.mark.parametrize(
+    ("failing", "has_tested"), [("ruff", False), ("mypy", False), ("node", False), ("pytest", True)]
+)
 def test_only_a_failed_linter_stops_the_gate(failing, has_tested, tmp_path):
     (tmp_path / "bin").mkdir()
     for name in ("pip", "ruff", "mypy", "node", "pytest", "python"):
