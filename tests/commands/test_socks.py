@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import Iterator
 from urllib.parse import urlsplit
 
 import pytest
 
+from natslab.clients.socks import open_tunnel
 from natslab.errors import ClientError
 from natslab.loop import run
 from natslab.runtime.lab import Lab
@@ -93,12 +95,25 @@ def test_proxy_login_is_sent_and_checked(go: Bench, lab: Lab, proxy: tuple[Proxy
     assert refused(f"rtt -s {lab.url} --socks-proxy socks5://sue:x@{where}", ClientError, "proxy") == snapshot
 
 
-def test_closed_proxy_port_and_unsendable_login_are_reported(lab: Lab) -> None:
+def test_closed_proxy_port_is_reported(lab: Lab) -> None:
     with closed_port() as port:
-        refused(f"rtt -s {lab.url} --socks-proxy 127.0.0.1:{port}", ClientError, f"127.0.0.1:{port}")
-        refused(
-            f"rtt -s {lab.url} --socks-proxy socks5://sue:th%C3%A9@127.0.0.1:{port}", ClientError, "ASCII"
-        )
+        error = refused(f"rtt -s {lab.url} --socks-proxy 127.0.0.1:{port}", ClientError, f"127.0.0.1:{port}")
+    assert "Cannot connect" in error
+
+
+@pytest.mark.parametrize("password", ["th%C3%A9", "x" * 256], ids=["not ASCII", "too long"])
+def test_login_that_cannot_be_sent_is_reported(lab: Lab, password: str) -> None:
+    with closed_port() as port:
+        command = f"rtt -s {lab.url} --socks-proxy socks5://sue:{password}@127.0.0.1:{port}"
+        assert password not in refused(command, ClientError, "ASCII", 255)
+
+
+@pytest.mark.slow
+def test_proxy_that_never_replies_times_out() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener, closed_port() as port:
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
+        with pytest.raises(ClientError, match=f"{address} timed out"):
+            run(open_tunnel(address, "127.0.0.1", port, timeout=0.1))
 
 
 def test_non_socks_server_is_reported(lab: Lab) -> None:

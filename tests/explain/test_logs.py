@@ -142,6 +142,11 @@ def test_line_that_is_not_text_is_skipped_and_reported():
     assert "BACKUP" in done.stdout and "Zo" not in done.stdout
 
 
+def test_binary_file_is_refused_although_it_contains_a_log():
+    done = natslab("-", stdin=b"\xf8" * 1000 + b"\n" + TEXT.encode())
+    assert done.exit_code == 1 and not done.stdout and "line 1 " in done.stderr
+
+
 def test_cut_gzip_is_read_as_far_as_it_goes():
     done = natslab("-", stdin=gzip.compress(TEXT.encode())[:-8])
     assert done.exit_code == 1 and "BACKUP" in done.stdout and done.stderr

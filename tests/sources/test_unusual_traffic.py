@@ -10,6 +10,7 @@ import pytest
 from natslab.loop import run
 from natslab.runtime.lab import Lab
 from natslab.sources import streams
+from natslab.sources.tracked_consumer import TrackedConsumer
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.streams import go as command
 from tests.kit.waiting import TIMEOUT, until
@@ -163,6 +164,40 @@ def test_single_acks_resume_when_a_consumer_slows_down(monkeypatch):
             acked = {name: [ack.seq for ack in w.all(Ack, consumer=name)] for name in ("C", "SLOW")}
             assert (acked["C"][:2], acked["C"][-1], acked["SLOW"]) == ([1, 2], 7, [1, 2])
             assert 3 not in acked["C"] and len(set(acked["C"])) == len(acked["C"])
+
+    run(go())
+
+
+def test_single_acks_resume_while_another_consumer_stays_throttled(monkeypatch):
+    busy = set()
+    monkeypatch.setattr(TrackedConsumer, "count_ack", lambda self, now: self not in busy)
+    monkeypatch.setattr(TrackedConsumer, "sample_is_slow", lambda self, now: self not in busy)
+
+    async def wait_for_throttled(w, names):
+        """Poll until the tape reports exactly these consumers as throttled."""
+        async with asyncio.timeout(TIMEOUT):
+            while True:
+                await w.jetstream()
+                reports = {snap.data["consumer"]: snap.data for snap in w.all(Snap, what="pending")}
+                if {name for name, report in reports.items() if report.get("singly") is False} == names:
+                    return
+
+    async def go():
+        async with watching() as w:
+            subscription = await start(w, 2)
+            other = await subscription._js.pull_subscribe("s.>", "BUSY", stream="S")
+            messages = [*await fetch_all(subscription, 1), *await fetch_all(other, 1)]
+            assert await w.jetstream(TIMEOUT)
+            busy.update(w.acks._track("S", name) for name in ("C", "BUSY"))
+            for message in messages:
+                await message.ack_sync(TIMEOUT)
+            await wait_for_throttled(w, {"C", "BUSY"})
+            busy.remove(w.acks._track("S", "C"))
+            await wait_for_throttled(w, {"BUSY"})
+            await w.advisories.sync()  # the new subscriptions are in place
+            (message,) = await fetch_all(subscription, 1)
+            await message.ack_sync(TIMEOUT)
+            await until(lambda: w.all(Ack, consumer="C", seq=2, how="observed"))
 
     run(go())
 

@@ -181,3 +181,10 @@ def test_a_password_that_ends_like_an_exception_is_masked(tmp_path, name, text):
 def test_secret_is_masked_in_any_encoding(tmp_path, encoding):
     masked = mask_secrets(tmp_path, "app.py", '# café\npassword = "sesame"'.encode(encoding))
     assert masked.endswith(b'password = "****"')
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-32"])
+def test_notebook_is_masked_by_its_cells_in_any_encoding(tmp_path, encoding):
+    content = notebook('password = "sesame"', printed="it is sesame").encode(encoding)
+    masked = json.loads(mask_secrets(tmp_path, "mine.ipynb", content))
+    assert masked == json.loads(notebook('password = "****"', printed="it is ****"))
