@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import threading
 from collections.abc import Iterable
 
 from natslab._util.display_redaction import protect_shell
@@ -12,12 +13,15 @@ from natslab._util.text import redact_urls
 from natslab._util.user_secrets import MASK as MASK
 from natslab._util.user_secrets import Secrets, list_encodings
 
-_LONG_WORD = re.compile(r"[\w-]{16,}")
-_MAX_SECRETS = 1000  # only the newest are kept: each costs a search in every long word
+_MIN_LENGTH = 16  # characters of a registered secret
+_LONG_WORD = re.compile(rf"[\w-]{{{_MIN_LENGTH},}}")
+_MAX_SECRETS = 1000  # only the newest are kept
 #: In a text this long, it is faster to search for each of a few secrets than to examine each long word.
 _LONG_TEXT, _FEW_SECRETS = 10_000, 32
-_MIN_ENCODED = 40  # characters, as of a generated password in Base64
 _secrets: dict[str, set[str]] = {}  # each with its encoded forms
+#: The secrets by the first _MIN_LENGTH characters of each form, so that their number does not slow a search.
+_by_prefix: dict[str, frozenset[str]] = {}
+_registration_lock = threading.Lock()
 #: The secrets that the user has given to each running lab.
 lab_secrets: set[Secrets] = set()
 
@@ -30,10 +34,28 @@ def register_secret(secret: str) -> str:
     """
     protect_shell(redact_display)
     if _LONG_WORD.fullmatch(secret):
-        _secrets[secret] = list_encodings(secret.encode())
-        if len(_secrets) > _MAX_SECRETS:
-            del _secrets[next(iter(_secrets))]
+        with _registration_lock:
+            _secrets[secret] = list_encodings(secret.encode())
+            for prefix in _list_prefixes(secret):
+                _by_prefix[prefix] = _by_prefix.get(prefix, frozenset()) | {secret}
+            if len(_secrets) > _MAX_SECRETS:
+                _forget_secret(next(iter(_secrets)))
     return secret
+
+
+def _list_prefixes(secret: str) -> set[str]:
+    """Return the keys of a registered secret in `_by_prefix`."""
+    return {form[:_MIN_LENGTH] for form in (secret, *_secrets[secret])}
+
+
+def _forget_secret(secret: str) -> None:
+    """Remove a registered secret, and its entries in `_by_prefix`."""
+    for prefix in _list_prefixes(secret):
+        if others := _by_prefix[prefix] - {secret}:
+            _by_prefix[prefix] = others
+        else:
+            del _by_prefix[prefix]
+    del _secrets[secret]
 
 
 def generate_password() -> str:
@@ -51,10 +73,7 @@ def redact_registered(text: str) -> str:
     for secrets in tuple(lab_secrets):
         text = secrets.mask_names(text)
     if len(text) >= _LONG_TEXT and len(_secrets) <= _FEW_SECRETS:
-        forms = (form for secret, encoded in tuple(_secrets.items()) for form in (secret, *encoded))
-        for form in sorted(forms, key=len, reverse=True):
-            text = text.replace(form, MASK)
-        return text
+        return _mask_forms(text, tuple(_secrets))
     return _LONG_WORD.sub(lambda match: _mask_word(match[0]), text)
 
 
@@ -73,12 +92,18 @@ def _mask_word(word: str) -> str:
 
     A word of only letters and underscores is masked only if it is itself a secret.
     """
-    if not word.replace("_", "").isalpha() or word in _secrets:  # most long words are field names
-        for secret, forms in tuple(_secrets.items()):
-            word = word.replace(secret, MASK)
-            for form in forms if len(word) >= _MIN_ENCODED else ():
-                word = word.replace(form, MASK)
-    return word
+    if word.replace("_", "").isalpha() and word not in _secrets:  # most long words are field names
+        return word
+    prefixes = (word[start : start + _MIN_LENGTH] for start in range(len(word) - _MIN_LENGTH + 1))
+    return _mask_forms(word, set().union(*filter(None, map(_by_prefix.get, prefixes))))
+
+
+def _mask_forms(text: str, secrets: Iterable[str]) -> str:
+    """Return `text` with these registered secrets and their encoded forms masked, the longest first."""
+    forms = (form for secret in secrets for form in (secret, *_secrets.get(secret, ())))
+    for form in sorted(forms, key=len, reverse=True):
+        text = text.replace(form, MASK)
+    return text
 
 
 def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:
