@@ -49,9 +49,10 @@ settings.register_profile(
 )
 settings.load_profile("repeatable")
 if not os.environ.get("NATSLAB_SOAK"):
-    # It also draws constants from all imported modules. Parsing them takes seconds, and makes
-    # a test's examples depend on the tests before it. There is no setting for this.
+    # It also draws constants from the imported modules. Parsing them takes seconds, and makes
+    # a test's examples change with any edit of natslab. There is no setting for this.
     providers.is_local_module_file = lambda path: False
+    providers.constants_from_imports = lambda modules: providers.Constants()  # since Hypothesis pins them
 
 
 @pytest.fixture(scope="session", autouse=True)
