@@ -125,6 +125,7 @@ def test_the_licences_have_real_copyright_notices(host):
         text = response.read().decode()
     assert not re.findall(r"<year>|<owner>|<copyright holders>|YEAR by", text)
     assert all(name in text for name in ("hiwire", "Rich Felker", "Stefan Krah", "Mark Adler", "2000 BeOpen"))
+    assert "public domain" in next(line for line in text.splitlines() if "tukaani.org" in line)
 
 
 def test_a_link_can_freeze_restart_and_cut_off_the_servers_of_a_cluster(visitor):
