@@ -28,9 +28,11 @@ if TYPE_CHECKING:
     from nats.js import JetStreamContext
 
 COURSE_RANGE = ">=2.17,<2.18"  # the versions on which everything is tested
+#: Double quotes, because Windows' command prompt would take the > and < in single ones for redirections.
+INSTALL_COMMAND = f'pip install "nats-py{COURSE_RANGE}"'
 _INSTALL_HINT = (
-    f"Install 'nats-py{COURSE_RANGE}'. To keep your project's version, install natslab in an environment of "
-    "its own."
+    f"Run `{INSTALL_COMMAND}`, and restart your kernel or program. To keep your project's version, install "
+    "natslab in an environment of its own."
 )
 _CLIENT = "nats.aio.client:Client"
 #: The parameters of the private methods that natslab calls or overrides, if they have any. A renamed

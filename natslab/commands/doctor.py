@@ -93,7 +93,8 @@ def _probe_binary() -> str:
 
 def _probe_nats_py() -> str:
     """Return the version of nats-py. Raises NatslabError if natslab's clients cannot work with it."""
-    nats_py.CLIENTS.require()
+    if problem := nats_py.CLIENTS.problem:  # the table would cut off the longer hint of `require`
+        raise NatslabError(problem, f"Run `{nats_py.INSTALL_COMMAND}`.")
     return importlib.metadata.version("nats-py")
 
 

@@ -133,7 +133,7 @@ def test_a_method_with_other_parameters_is_refused(unchecked, monkeypatch, name,
     monkeypatch.setattr(nats.aio.client, "__version__", "2.99.0")
     with pytest.raises(ClientError, match=rf"nats-py 2\.99\.0.*{name}") as caught:
         BaseClient()
-    assert f"nats-py{nats_py.COURSE_RANGE}" in caught.value.hint
+    assert f"nats-py{nats_py.COURSE_RANGE}" in caught.value.hint and "restart" in caught.value.hint
 
 
 @pytest.mark.slow
@@ -141,6 +141,7 @@ def test_the_doctor_reports_a_nats_py_that_is_refused(unchecked, monkeypatch):
     monkeypatch.delattr(nats.aio.client.Client, "_attempt_reconnect")
     [check] = [check for check in check_requirements() if check.name == "nats-py"]
     assert not check.ok and check.essential and "_attempt_reconnect" in check.detail
+    assert check.detail.endswith(f"`{nats_py.INSTALL_COMMAND}`.")
 
 
 def test_another_librarys_wrapper_is_not_taken_for_a_change(unchecked, monkeypatch):
