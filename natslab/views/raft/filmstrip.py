@@ -71,11 +71,12 @@ def moments(state: State) -> Film:
         )
     election = next((e for e in reversed(group.elections) if e.won and e.before), None)
     if election is None and group.by == "monitoring":
-        server = f"nats-server {group.unsupported_version or 'in this version'}"
+        version = group.unsupported_version
+        server = f"nats-server {version}" if version else "this version of nats-server"
         return Film(
             f"natslab cannot decode the RAFT messages of {server}, so it has no election to show.",
-            note="The view without --film still shows the leader. A filmstrip needs a lab that has only run "
-            "nats-server 2.15.",
+            note="Omit --film to see the leader. To film an election, start a new lab with nats-server 2.15, "
+            "and do not run another version in it.",
         )
     if election is None:
         target = (
