@@ -39,6 +39,7 @@ _MARKUP_MASKS: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
     (rf'<svg class="natslab[^"]*" data-view="(\w+)"{_SVG_CONTENT}</svg>\s*', r"VIEW \1"),
     (r'<table class="natslab" data-view="(\w+)".*?</table>', r"VIEW \1"),
     (r'^<div class="natslab-result">(?:<p class="nl-|<details>).*', "CARD"),  # its plain text is compared
+    (r"^<pre [^>]*>[^<\n]{1,3} Stage \d+ of \d+ \(.*", "GRADE"),  # so is that of a challenge's grade
 ]
 
 

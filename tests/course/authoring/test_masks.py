@@ -103,3 +103,16 @@ def test_skipped_proof_is_neither_ticked_nor_passed(typed, tmp_path):
     typed("natslab test a.ipynb --junit result.xml")
     (skipped,) = ElementTree.parse(tmp_path / "result.xml").iter("skipped")
     assert skipped.get("message").endswith("It holds. Not here.") and "✓" not in skipped.get("message")
+
+
+def test_a_grade_is_compared_by_its_plain_text():
+    def display(sign, verdict):
+        line = f"Stage 1 of 6 (deliver) {verdict}."
+        bundle = {"text/plain": f"[x] {line}", "text/html": f'<pre style="margin:0">{sign} {line}</pre>'}
+        return [new_output("display_data", bundle)]
+
+    with open_masks() as masks:
+        new, old = masks.mask_outputs(new_code_cell(), display("✓", "passed"), display("[x]", "passed"))
+        assert new == old
+        new, old = masks.mask_outputs(new_code_cell(), display("✓", "passed"), display("✓", "failed"))
+        assert new != old
