@@ -35,8 +35,8 @@ class Check:
 
     @property
     def verdict(self) -> str:
-        """The status for the table: "good", "MISSING" (essential) or "not found" (optional)."""
-        return "good" if self.ok else ("MISSING" if self.essential else "not found")
+        """The status for the table: "good", "FAILED" (essential) or "not found" (optional)."""
+        return "good" if self.ok else ("FAILED" if self.essential else "not found")
 
 
 def check_requirements() -> list[Check]:

@@ -98,7 +98,7 @@ def test_doctor_reports_missing_nats_server(natslab: Run, env: dict[str, str]) -
     env["NATSLAB_NATS_SERVER"] = "/nowhere/nats-server"
     done = natslab("doctor")
     assert done.returncode == 1
-    assert "MISSING" in done.stdout and mentions(done.stderr.splitlines()[0], "not met", "nats-server")
+    assert "FAILED" in done.stdout and mentions(done.stderr.splitlines()[0], "not met", "nats-server")
     assert "Traceback" not in done.stderr
 
 
