@@ -99,6 +99,8 @@ def test_a_cluster_keeps_its_servers_and_accounts() -> None:
     go(command)
     lab = natslab.current()
     assert list(lab.servers) == ["n1", "n3", "n4"]
+    # Only the meta leader answers this, and a new one drops requests until it has applied its log.
+    assert "ORDERS" in str(go("stream ls --names --user ann"))
     assert_filled("--user ann")
     assert lab.users["ann"].publish_deny == ("secret",)
     assert "10027" in str(refusal("stream add MORE --subjects more --defaults --user ann"))

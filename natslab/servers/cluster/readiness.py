@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 POLL_INTERVAL = 0.01  # seconds; short, because nothing else runs during startup
 _STATS_TIMEOUT = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
 _ROUTE_TIMEOUT = 3.0  # seconds; a server redials a lost route after 1 s
+_TAKEOVER_TIMEOUT = 3.0  # seconds; measured 1, which is the interval of RAFT's heartbeats
 _RETRY_INTERVAL = 0.2  # seconds
 #: A log line about a leafnode connection (lid). The server logs the same reasons for its own clients (cid).
 _LEAF_REFUSAL = re.compile(
@@ -39,7 +40,8 @@ async def wait_for_servers(
 
     Ignores servers that are down or cut off from the majority. Calls `on_wait` with a description of what is
     missing whenever that changes. Raises ServerError after `timeout` seconds. Once they have joined, it also
-    waits briefly for all routes and makes the servers broadcast their statistics.
+    waits briefly for all routes and for the meta leader to serve requests, and makes the servers broadcast
+    their statistics.
     """
     deadline = time.monotonic() + timeout
     reported = ""
@@ -48,6 +50,7 @@ async def wait_for_servers(
         if not missing:
             await _wait_for_routes(fleet)
             for members in fleet.topology.meta_groups:
+                await _wait_for_takeover(fleet, members)
                 await _exchange_stats(fleet, members)
             return
         if missing != reported:
@@ -151,6 +154,25 @@ async def lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
             if all(route.remote_name != other for route in routes):
                 return True
     return False
+
+
+async def _wait_for_takeover(fleet: ServerGroup, members: Sequence[str]) -> None:
+    """Wait up to 3 s until the leader of these `members` serves JetStream's API. Errors are ignored.
+
+    The winner of an election is reported as the leader at once, but drops requests until it has applied its
+    log. Only then does its raftz have `leader_since`.
+    """
+    names = _reachable_members(fleet, members)
+    if len(names) < 2:
+        return
+    deadline = time.monotonic() + _TAKEOVER_TIMEOUT
+    with contextlib.suppress(LabError):  # it has stopped in the meantime
+        while time.monotonic() < deadline:
+            leader = (await fleet.query_meta(names[0])).leader or names[0]
+            accounts = await fleet.query(leader, "raftz", group="_meta_")
+            if any("leader_since" in groups.get("_meta_", ()) for groups in accounts.values()):
+                return
+            await asyncio.sleep(POLL_INTERVAL)
 
 
 async def _exchange_stats(fleet: ServerGroup, members: Sequence[str]) -> None:
