@@ -140,12 +140,12 @@ slow: $(STAMP) $(NODE_MODULES)
 alone: $(STAMP)
 	$(PYTEST) $(IN_GATE) -m 'alone and not soak' $(shell grep -rl --include='test_*.py' 'mark\.alone' tests)
 
-# The extra `lab` needs newer versions of tornado and of Colab's packages than natslab does; $(COLAB) has the latter.
+# The extra `lab` needs newer versions of Pygments, tornado and Colab's packages than natslab does; $(COLAB) has the latter.
 # It needs a newer nats-py too, whose older versions `soak` tests.
 oldest:
 	@mkdir -p $(VENV)-oldest
 	@sed -n 's/.*"\([a-zA-Z][a-zA-Z0-9-]*\)>=\([0-9.]*\).*/\1==\2/p' pyproject.toml | \
-	  grep -vixFf tests/colab-packages.txt | grep -vE '^(tornado|nats-py)=' > $(VENV)-oldest/constraints.txt
+	  grep -vixFf tests/colab-packages.txt | grep -vE '^(pygments|tornado|nats-py)=' > $(VENV)-oldest/constraints.txt
 	$(MAKE) unit VENV=$(VENV)-oldest CONSTRAINTS=$(VENV)-oldest/constraints.txt
 
 nbval: $(STAMP)
