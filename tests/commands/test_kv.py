@@ -322,13 +322,13 @@ class TestKeys:
     def test_bucket_created_by_nats_py_is_readable(self, go: Bench, lab: Lab, snapshot) -> None:
         """nats-py creates buckets without direct get."""
 
-        async def made() -> None:
+        async def create_bucket() -> None:
             kv = await (await lab.client("other")).jetstream().create_key_value(bucket="PY", history=3)
             for value in (b"1", b"2"):
                 await kv.put("a", value)
             await kv.put("b", b"3")
 
-        lab.run_coroutine(made())
+        lab.run_coroutine(create_bucket())
         assert not go("kv info PY").stream.config.allow_direct
         assert [e.value for e in go("kv history PY a")] == [b"1", b"2"]
         assert go("kv ls PY").keys == ["a", "b"]

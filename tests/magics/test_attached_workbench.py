@@ -63,10 +63,10 @@ def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
 
     run(many())
     run(troubles.full(shop))
-    there = shop.attach()
-    until(lambda: there.refresh().problems)
-    run(there.survey.stop())
-    asked, panel = there.survey.cost.requests, opened(hub)
+    attached = shop.attach()
+    until(lambda: attached.refresh().problems)
+    run(attached.survey.stop())
+    asked, panel = attached.survey.cost.requests, opened(hub)
     state = panel.wait("state")
     assert (state["streams"]["total"], state["clients"]["total"]) == (37, 38)
     assert state["streams"]["rows"][0]["name"] == state["verdict"]["troubles"]["rows"][0]["name"] == "EXPORTS"
@@ -74,7 +74,7 @@ def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
     assert ["durable_name", "c1"] in panel.ask("inspect", kind="consumer", name="c1", of="A1")["facts"]
     assert complete("js", "stream info EX")[0] == [("EXPORTS", "stream")]
     assert complete("js", "consumer info A1 c3")[0] == [("c3", "consumer")]
-    assert there.survey.cost.requests == asked and PASSWORD not in str(panel.sent)
+    assert attached.survey.cost.requests == asked and PASSWORD not in str(panel.sent)
 
 
 @pytest.mark.slow

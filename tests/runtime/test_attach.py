@@ -21,9 +21,9 @@ pytestmark = pytest.mark.slow
 
 def test_attach_uses_only_the_expected_subjects(tmp_path):
     with ExternalNats(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
-        with shop.attach("app", "admin") as there:
-            before = there.refresh().cost.requests
-            assert there.refresh().cost.requests - before == 7  # twice a minute
+        with shop.attach("app", "admin") as attached:
+            before = attached.refresh().cost.requests
+            assert attached.refresh().cost.requests - before == 7  # twice a minute
         sent = re.findall(r"cid:(\d+) .*<<- \[H?(PUB|SUB) (\S+)", shop.log())
         assert len({cid for cid, _, _ in sent}) == 2
         for cid in {cid for cid, _, _ in sent}:
@@ -37,7 +37,7 @@ def test_attach_uses_only_the_expected_subjects(tmp_path):
 
 
 def test_mutating_commands_need_force(shop):
-    there = shop.attach("app", "admin")
+    attached = shop.attach("app", "admin")
     for line in ("stream add S --subjects s --defaults", "pub s x -J", "kv add B", "sub s --queue q"):
         refused(line, CommandError, "shop", "-f")
         go(f"{line} -f")
@@ -47,7 +47,7 @@ def test_mutating_commands_need_force(shop):
     assert "e1" in repr(go("server list"))
     assert go("natslab status").json()["cost"]["connections"] == 2
     refused("natslab kill e1", LabError, "shop")
-    (job,) = there.jobs.values()
+    (job,) = attached.jobs.values()
     go("natslab detach")
     assert job.ended
 
@@ -55,10 +55,10 @@ def test_mutating_commands_need_force(shop):
 def test_commands_follow_the_target_with_a_lab_and_attach(shop):
     with Lab.up() as lab:
         ours = lab.view("overview")
-        there = shop.attach("app")
+        attached = shop.attach("app")
         ours._act("nats stream add OURS --subjects s --defaults -f")  # a click in a view of the lab
         assert "OURS" not in repr(go("stream ls"))
-        assert (ours.scene().lab, there.view("overview").scene().lab) == ("lab", "shop")
+        assert (ours.scene().lab, attached.view("overview").scene().lab) == ("lab", "shop")
         go("natslab use lab")
         assert "OURS" in repr(go("stream ls"))
         go("natslab use shop")
@@ -112,15 +112,15 @@ def test_disabled_jetstream_is_reported_as_a_gap(tmp_path, system, snapshot):
 
 
 def test_monitoring_recovers_after_a_disconnect(shop, snapshot):
-    there = shop.attach()
+    attached = shop.attach()
     shop.kill("e1")
-    until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
-    assert there.refresh().gaps == snapshot
+    until(lambda: not any(observer.client.is_connected for observer in attached.survey.observers))
+    assert attached.refresh().gaps == snapshot
     assert go("natslab doctor").exit_status == 1
     shop.start("e1")
-    until(lambda: there.refresh().complete)
-    assert not there.refresh().findings
-    assert there.view("overview").describe() == snapshot
+    until(lambda: attached.refresh().complete)
+    assert not attached.refresh().findings
+    assert attached.view("overview").describe() == snapshot
 
 
 def test_a_saved_tape_has_the_verdict_and_no_secret(shop, tmp_path):
@@ -198,5 +198,5 @@ def test_doctor_fails_when_it_cannot_see_the_streams(tmp_path):
 def test_second_poll_runs_early_and_automatically(shop, monkeypatch):
     monkeypatch.setattr("natslab.operations.survey.source.SECOND_POLL_DELAY", 0.2)
     run(troubles.no_limits(shop))
-    there = shop.attach(every=3600)
-    until(lambda: any(entry.before for entry in there.survey.latest.streams.values()))
+    attached = shop.attach(every=3600)
+    until(lambda: any(entry.before for entry in attached.survey.latest.streams.values()))

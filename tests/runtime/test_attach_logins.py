@@ -35,12 +35,12 @@ def own_folder(tmp_path, monkeypatch):
 
 
 def attached_accounts(url, **flags):
-    with natslab.attach(url, **flags) as there:
+    with natslab.attach(url, **flags) as attached:
         go("stream ls")
-        seen = there.refresh()
-        assert seen.complete and "streams" in seen.counts
-        assert PASSWORD not in repr(there.events) + repr(go("natslab status"))
-        return [account for account, _ in seen.logins]
+        overview = attached.refresh()
+        assert overview.complete and "streams" in overview.counts
+        assert PASSWORD not in repr(attached.events) + repr(go("natslab status"))
+        return [account for account, _ in overview.logins]
 
 
 def test_attach_with_a_token(tmp_path):
@@ -98,28 +98,30 @@ def test_attach_with_a_jetstream_domain():
     with Lab.leafnodes() as lab:
         go("--js-domain edge1 stream add FAR --subjects far --max-msgs 1 --discard new --defaults")
         go("pub far x -J --on edge1")
-        with natslab.attach(lab.url, js_domain="edge1") as there:
-            (found,) = there.refresh().findings
-            assert go(found.line).state.messages == 1
+        with natslab.attach(lab.url, js_domain="edge1") as attached:
+            (finding,) = attached.refresh().findings
+            assert go(finding.line).state.messages == 1
 
 
 def test_revoked_credentials_are_not_retried_forever(shop, snapshot):
-    there = shop.attach(system=None)
+    attached = shop.attach(system=None)
     shop.kill("e1")
     conf = shop.folder / "e1.conf"
     conf.write_text(conf.read_text().replace(PASSWORD, "another"))
     shop.start("e1")
-    until(lambda: there.survey.observers[0].client.is_closed)
-    assert there.refresh().gaps == snapshot
+    until(lambda: attached.survey.observers[0].client.is_closed)
+    assert attached.refresh().gaps == snapshot
 
 
 def test_attach_fails_over_from_a_lame_duck_server(tmp_path):
     with ExternalNats(tmp_path, 2, conf="lame_duck_grace_period: 1ms", jetstream=False) as shop:
-        there = natslab.attach(",".join(shop.url("watcher", name) for name in shop.ports))
-        until(lambda: len(there.refresh().servers) == 2)
+        attached = natslab.attach(",".join(shop.url("watcher", name) for name in shop.ports))
+        until(lambda: len(attached.refresh().servers) == 2)
         shop.processes["e1"].send_signal(signal.SIGUSR2)
-        seen = until(lambda: (seen := there.refresh()).complete and not seen.servers[0].up and seen)
-        assert [node.up for node in seen.servers] == [False, True] and not seen.findings
+        overview = until(
+            lambda: (overview := attached.refresh()).complete and not overview.servers[0].up and overview
+        )
+        assert [node.up for node in overview.servers] == [False, True] and not overview.findings
 
 
 def test_lab_context_is_removed_when_the_lab_stops():

@@ -23,9 +23,9 @@ from tests.views.pictures import check
 pytestmark = pytest.mark.slow
 
 
-def rows(there, name, *of):
+def rows(attached, name, *of):
     """Check the view against the rules for all views, and return its table rows by name."""
-    view = there.view(name, *of)
+    view = attached.view(name, *of)
     check(view.player.view, view.state)
     return {row[0]: " | ".join(row[1:]) for row in view.table().rows}
 
@@ -65,28 +65,28 @@ async def populate_jetstream(shop):
 def test_views_match_the_servers_counters(shop, logins, tmp_path, snapshot):
     js = run(populate_jetstream(shop))
     until(lambda: run(js.stream_info("COPY")).state.last_seq == 25)
-    there = shop.attach(*logins)
-    there.refresh()
-    assert list(rows(there, "stream"))[1] == "FULL"
-    orders = rows(there, "stream", "ORD*")
+    attached = shop.attach(*logins)
+    attached.refresh()
+    assert list(rows(attached, "stream"))[1] == "FULL"
+    orders = rows(attached, "stream", "ORD*")
     assert mentions(orders["ORDERS"], 6, 25) and "100 %" in orders["max_msgs"] and "billing" in orders
-    acks = rows(there, "acks", "ORDERS")
+    acks = rows(attached, "acks", "ORDERS")
     assert list(acks)[1:4] == ["stuck", "billing", "prompt"]
     assert mentions(acks["billing"], "ack floor 8", "delivered 13", "12 pending", 5, 1000)
     assert mentions(acks["prompt"], "ack floor 25", "delivered 25")
-    assert list(rows(there, "acks", "ORDERS", "billing")) == ["all", "billing"]
-    assert mentions(rows(there, "kv", "CFG/a")["CFG"], "2 keys", "history 3")
-    copies = rows(there, "mirrors")
+    assert list(rows(attached, "acks", "ORDERS", "billing")) == ["all", "billing"]
+    assert mentions(rows(attached, "kv", "CFG/a")["CFG"], "2 keys", "history 3")
+    copies = rows(attached, "mirrors")
     assert mentions(copies["COPY"], 25)
-    assert not rows(there, "raft") and not rows(there, "stream", "TYPO")
-    assert "2 messages" in rows(there, "objects")["FILES"]
-    picky = rows(there, "deadletters")["picky"]
+    assert not rows(attached, "raft") and not rows(attached, "stream", "TYPO")
+    assert "2 messages" in rows(attached, "objects")["FILES"]
+    picky = rows(attached, "deadletters")["picky"]
     assert mentions(picky, 1)
     assert [acks["billing"], acks["prompt"], copies["COPY"], copies["ALL"], picky] == snapshot
-    saved = natslab.open(there.save(tmp_path / "shop.tape"))
-    assert all(rows(saved, name) == rows(there, name) for name in SHEETS)
-    assert there.export(tmp_path / "shop.html", ["acks"]).exists()
-    for lacking in (there.view("raft").film, there.view("stream").dot):
+    saved = natslab.open(attached.save(tmp_path / "shop.tape"))
+    assert all(rows(saved, name) == rows(attached, name) for name in SHEETS)
+    assert attached.export(tmp_path / "shop.html", ["acks"]).exists()
+    for lacking in (attached.view("raft").film, attached.view("stream").dot):
         with pytest.raises(CommandError, match="attached"):
             lacking()
 
@@ -97,17 +97,17 @@ def test_only_changes_are_emitted_and_not_caught_up_consumers(shop):
         run(js.add_stream(name=name))
         run(js.publish(name, b""))
         run(read(js, name, "c", 1, 1))
-    there = shop.attach()
-    there.refresh()
-    before = there.tape.head
+    attached = shop.attach()
+    attached.refresh()
+    before = attached.tape.head
     run(js.publish("BUSY", b""))
     run(read(js, "BUSY", "c", 1, 1))
     run(js.delete_stream("OLD"))
-    there.refresh()
-    told = [e.data["name"] for e in there.events[before:] if getattr(e, "what", "") in (STREAM, CONSUMER)]
+    attached.refresh()
+    told = [e.data["name"] for e in attached.events[before:] if getattr(e, "what", "") in (STREAM, CONSUMER)]
     assert sorted(told) == ["SHOP.BUSY", "SHOP.OLD", "SHOP.OLD.c"]
-    assert "ack floor 2" in rows(there, "acks", "BUSY")["c"]
-    assert "OLD" not in rows(there, "stream") and "SHOP.OLD" in there.view("stream").at(before).streams
+    assert "ack floor 2" in rows(attached, "acks", "BUSY")["c"]
+    assert "OLD" not in rows(attached, "stream") and "SHOP.OLD" in attached.view("stream").at(before).streams
 
 
 @pytest.mark.live_pictures
@@ -120,11 +120,11 @@ def test_equal_names_in_two_accounts_stay_apart(tmp_path):
             run(js.add_stream(name="ORDERS"))
             for _ in range(count):
                 run(js.publish("ORDERS", b""))
-        there = shop.attach()
-        there.refresh()
-        assert mentions(there.view("stream", "ORDERS").describe(), 2, 3)
-        assert mentions(there.view("stream", "PAY.ORDERS").describe(), "ORDERS", 2)
-        assert sorted(there.view("stream").state.streams) == ["PAY.ORDERS", "SHOP.ORDERS"]
+        attached = shop.attach()
+        attached.refresh()
+        assert mentions(attached.view("stream", "ORDERS").describe(), 2, 3)
+        assert mentions(attached.view("stream", "PAY.ORDERS").describe(), "ORDERS", 2)
+        assert sorted(attached.view("stream").state.streams) == ["PAY.ORDERS", "SHOP.ORDERS"]
 
 
 @pytest.mark.live_pictures
@@ -147,11 +147,11 @@ def test_mirror_finds_a_same_named_origin_in_another_domain(tmp_path_factory, sn
                 name="ORDERS", mirror=StreamSource("ORDERS", external=ExternalStream("$JS.hub.API"))
             )
         )
-        there = hub.attach()
-        view = there.view("stream")
-        until(lambda: there.refresh() and [s.last_seq for s in view.state.streams.values()] == [1, 1])
-        assert rows(there, "mirrors") == snapshot
-        assert sorted(there.view("stream").state.streams) == ["SHOP.edge.ORDERS", "SHOP.hub.ORDERS"]
+        attached = hub.attach()
+        view = attached.view("stream")
+        until(lambda: attached.refresh() and [s.last_seq for s in view.state.streams.values()] == [1, 1])
+        assert rows(attached, "mirrors") == snapshot
+        assert sorted(attached.view("stream").state.streams) == ["SHOP.edge.ORDERS", "SHOP.hub.ORDERS"]
 
 
 def test_many_long_names_stay_legible(shop):
@@ -160,23 +160,24 @@ def test_many_long_names_stay_legible(shop):
     run(js.add_stream(name=name, storage="memory"))
     for n in range(120):
         run(js.add_consumer(name, durable_name=f"{name}{n}", max_deliver=3))
-    there = shop.attach()
-    there.refresh()
+    attached = shop.attach()
+    attached.refresh()
     for view in ("stream", "acks", "deadletters"):
-        assert mentions(rows(there, view, name)["all"], 20)
+        assert mentions(rows(attached, view, name)["all"], 20)
 
 
 def test_views_keep_the_last_state_when_disconnected(shop, snapshot):
     run(populate_jetstream(shop))
-    there = shop.attach()
-    there.refresh()
+    attached = shop.attach()
+    attached.refresh()
     shop.kill("e1")
-    until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
-    assert not there.refresh().complete
+    until(lambda: not any(observer.client.is_connected for observer in attached.survey.observers))
+    assert not attached.refresh().complete
     assert (
-        mentions(rows(there, "stream")["ORDERS"], 6, 25) and "ack floor 8" in rows(there, "acks")["billing"]
+        mentions(rows(attached, "stream")["ORDERS"], 6, 25)
+        and "ack floor 8" in rows(attached, "acks")["billing"]
     )
-    assert {name: there.view(name).describe() for name in ("acks", "raft")} == snapshot
+    assert {name: attached.view(name).describe() for name in ("acks", "raft")} == snapshot
 
 
 @pytest.mark.soak
@@ -195,10 +196,10 @@ def test_views_show_a_killed_cluster_member(tmp_path, snapshot):
                 return run(js.stream_info("SAFE"))
 
         leader = until(made).cluster.leader
-        there = shop.attach()
-        until(lambda: there.refresh() and mentions(rows(there, "raft").get("SAFE"), leader, "3 of 3"))
-        assert not there.refresh().findings and mentions(there.view("raft").describe(), "3 groups")
+        attached = shop.attach()
+        until(lambda: attached.refresh() and mentions(rows(attached, "raft").get("SAFE"), leader, "3 of 3"))
+        assert not attached.refresh().findings and mentions(attached.view("raft").describe(), "3 groups")
         shop.kill("e3")
-        until(lambda: there.refresh() and mentions(rows(there, "raft")["SAFE"], "e3", "2 of 3"), 60, 1)
-        assert mentions(rows(there, "stream")["LONE"], 1)
-        assert rows(there, "acks")["lone"] == snapshot
+        until(lambda: attached.refresh() and mentions(rows(attached, "raft")["SAFE"], "e3", "2 of 3"), 60, 1)
+        assert mentions(rows(attached, "stream")["LONE"], 1)
+        assert rows(attached, "acks")["lone"] == snapshot

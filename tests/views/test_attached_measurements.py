@@ -13,14 +13,14 @@ pytestmark = pytest.mark.slow
 
 
 def test_benchmark_appears_in_the_latency_and_servers_views(shop):
-    there = shop.attach("app")
-    there.refresh()
+    attached = shop.attach("app")
+    attached.refresh()
     go("bench pub a --msgs 500 -f")
-    state = there.view("servers").state
+    state = attached.view("servers").state
     first, *_, last = state.series["e1"]
     assert last.mem > 0 and last.in_msgs >= first.in_msgs + 500
     check(servers, state)
-    runs = there.view("latency").state
+    runs = attached.view("latency").state
     assert runs.last.count == 500
     check(latency, runs)
 

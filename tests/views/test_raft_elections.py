@@ -85,20 +85,25 @@ def test_candidate_counts_a_vote_only_on_arrival() -> None:
     rig.wait(6.1)
     rig.link("n2", "n3", "delayed", 0.5)
     rig.ask("n2", 2)
-    one = rig.group.elections[-1]
-    assert (one.candidate, one.term, one.before, round(one.silence, 1)) == ("n2", 2, "n1", 6.1)
-    assert one.answers["n1"].lost
-    assert one.answers["n1"].requested_at < 0
+    election = rig.group.elections[-1]
+    assert (election.candidate, election.term, election.before, round(election.silence, 1)) == (
+        "n2",
+        2,
+        "n1",
+        6.1,
+    )
+    assert election.answers["n1"].lost
+    assert election.answers["n1"].requested_at < 0
     rig.wait(0.6)
     rig.grant("n3", "n2")
-    assert one.granted() == ["n2", "n3"]
-    assert one.list_received_votes(rig.state.now) == ["n2"]
+    assert election.granted() == ["n2", "n3"]
+    assert election.list_received_votes(rig.state.now) == ["n2"]
     assert mentions(snapshotted(raft.describe(rig.state)[0]), "n3", "n2")
     scene = look(rig)
     assert mentions(texts(scene), 1, 2)
     assert {m.key for m in walk(scene.marks) if m.key.endswith("/half")} == {"votes/n2/n3/half"}
     rig.wait(0.5)
-    assert one.list_received_votes(rig.state.now) == ["n2", "n3"]
+    assert election.list_received_votes(rig.state.now) == ["n2", "n3"]
     scene = look(rig)
     assert mentions(texts(scene), 2)
     assert isinstance(mark(scene, "votes/n2/n3/o"), Circle)

@@ -663,11 +663,11 @@ def test_real_requests() -> None:
             return state
 
     state = run(go())
-    one, refused, slow, first, all_ = state.requests
+    priced, refused, slow, first, all_ = state.requests
     assert state.outcomes == {"answered": 3, "no responders": 1, "timeout": 1}
-    assert one.by in {"price-1", "price-2", "price-3"} and one.responders == [one.by]
-    assert one.place == "n1" and one.t <= one.server and one.took > 0
-    assert set(one.subscribers) == {"price-1", "price-2", "price-3"}
+    assert priced.by in {"price-1", "price-2", "price-3"} and priced.responders == [priced.by]
+    assert priced.place == "n1" and priced.t <= priced.server and priced.took > 0
+    assert set(priced.subscribers) == {"price-1", "price-2", "price-3"}
     assert refused.outcome == "no responders" and refused.refused
     assert (slow.outcome, slow.responders) == ("timeout", ["slow"]) and slow.took >= 0.09
     assert (slow.answers, slow.late) == (0, 1)

@@ -61,15 +61,15 @@ def test_result_recorded_with_other_wording_is_read_from_the_lesson(path: Path) 
 
 def test_each_recall_uses_different_numbers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(own_run, "start_run", lambda cell: finished_future(["5"]))
-    asked = []
+    shown_predictions = []
     for _ in range(4):
         card = parse("natslab recall").run()
         assert isinstance(card, RecallCard)
-        asked.append(
+        shown_predictions.append(
             next(question.prediction for question in card.questions if question.prediction.id == "copies")
         )
         card.say("1")
-    assert [prediction.text.partition(" ")[0] for prediction in asked] == ["3", "4", "7", "3"]
+    assert [prediction.text.partition(" ")[0] for prediction in shown_predictions] == ["3", "4", "7", "3"]
 
 
 def test_failed_run_falls_back_to_the_lessons_answer(

@@ -50,9 +50,9 @@ def test_invalid_prediction_is_refused(body: str) -> None:
 
 def test_choice_can_be_changed_and_withdrawn() -> None:
     prediction = predictions.parse_prediction("copies", COPIES)
-    for said, now in (("1", ["1"]), ("5", ["5"]), ("7", ["5"]), ("5", [])):
-        prediction.choose(said)
-        assert prediction.guess == now
+    for choice, expected in (("1", ["1"]), ("5", ["5"]), ("7", ["5"]), ("5", [])):
+        prediction.choose(choice)
+        assert prediction.guess == expected
     several = predictions.parse_prediction("who", "Who?\n- [ ] a\n- [ ] b")
     several.choose("b")
     several.choose("a")

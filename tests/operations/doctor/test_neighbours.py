@@ -23,46 +23,46 @@ def sooner(monkeypatch):
         monkeypatch.setattr(module, name, 0.001)
 
 
-def rules_and_levels(there):
-    return [(finding.rule, finding.level) for finding in there.refresh().findings]
+def rules_and_levels(attached):
+    return [(finding.rule, finding.level) for finding in attached.refresh().findings]
 
 
 @pytest.mark.slow
 def test_reconnected_publisher_is_not_reported_as_unanswered(shop):
-    def publishing(there):
+    def publishing(attached):
         for _ in range(3):
             for _ in range(5):
                 run(client.publish("shop.news"))
-            there.refresh()
-        return rules_and_levels(there)
+            attached.refresh()
+        return rules_and_levels(attached)
 
     client = run(shop.connect("web", reconnect_time_wait=0.05))
     run(client.request("$JS.API.INFO", timeout=TIMEOUT))
-    there = shop.attach()
-    there.refresh()
+    attached = shop.attach()
+    attached.refresh()
     run(client.force_reconnect())
     until(lambda: client.stats["reconnects"] and client.is_connected)
-    assert publishing(there) == []
+    assert publishing(attached) == []
     assert publishing(shop.attach()) == [("never answered", "note")]  # it missed the reconnect
 
 
 @pytest.mark.slow
 def test_sample_confirms_unanswered_requests(shop):
     run(troubles.never_answered(shop))
-    there = shop.attach("app")
+    attached = shop.attach("app")
     go("sub shop.resreve.eu")
-    there.sample(count=20, force=True)
-    until(lambda: rules_and_levels(there) == [("never answered", "trouble")])
+    attached.sample(count=20, force=True)
+    until(lambda: rules_and_levels(attached) == [("never answered", "trouble")])
 
 
 @pytest.mark.slow
 def test_delayed_retries_are_not_reported(shop):
     run(troubles._stream(shop, "MAIL", 3))
-    there = shop.attach()
+    attached = shop.attach()
     run(troubles._worker(shop, "MAIL", "mailer", lambda msg: msg.nak(delay=1)))
     until(lambda: go("consumer info MAIL mailer").json()["delivered"]["consumer_seq"] >= 3)
     while go("consumer info MAIL mailer").json()["delivered"]["consumer_seq"] < 12:
-        assert rules_and_levels(there) == []
+        assert rules_and_levels(attached) == []
 
 
 @pytest.mark.slow
@@ -82,10 +82,10 @@ def test_past_problems_are_at_most_a_note(shop):
 def test_single_batch_and_leftover_consumer_are_not_reported(shop):
     js = run(troubles._stream(shop, "IMPORTS", max_msgs=100, discard="new"))
     run(js.add_consumer("IMPORTS", deliver_subject="_INBOX.gone", ack_policy="none", inactive_threshold=300))
-    there = shop.attach("app")
-    there.refresh()
+    attached = shop.attach("app")
+    attached.refresh()
     go("pub shop.imports x --count 10 -J -f")
-    assert rules_and_levels(there) == []
+    assert rules_and_levels(attached) == []
 
 
 @pytest.mark.slow
@@ -93,12 +93,12 @@ def test_lame_duck_is_a_note_during_its_grace_period(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     with ExternalNats(tmp_path, 2, jetstream=False) as shop:
         run(shop.connect("web", "e2", allow_reconnect=False))
-        there = shop.attach()
-        until(lambda: len(there.refresh().servers) == 2)
+        attached = shop.attach()
+        until(lambda: len(attached.refresh().servers) == 2)
         shop.processes["e2"].send_signal(signal.SIGUSR2)
-        assert until(lambda: rules_and_levels(there)) == [("server down", "note")]
+        assert until(lambda: rules_and_levels(attached)) == [("server down", "note")]
         monkeypatch.setattr(servers, "LAME_DUCK_GRACE", 0.0)
-        assert rules_and_levels(there) == [("server down", "trouble")]
+        assert rules_and_levels(attached) == [("server down", "trouble")]
 
 
 def test_frequent_polls_do_not_shrink_the_window():

@@ -33,8 +33,8 @@ def sooner(monkeypatch):
     monkeypatch.setattr(servers, "OLDEST_MAINTAINED", (0, 0))  # these tests also run on older servers
 
 
-def rules_and_names(there):
-    return {(finding.rule, finding.name) for finding in there.refresh().findings}
+def rules_and_names(attached):
+    return {(finding.rule, finding.name) for finding in attached.refresh().findings}
 
 
 @pytest.mark.parametrize(
@@ -57,9 +57,9 @@ def test_problem_is_found_but_its_healthy_lookalike_is_not(tmp_path, rule, name)
     with ExternalNats(tmp_path, conf='write_deadline: "200ms"') as shop:
         run(getattr(troubles, rule.replace(" ", "_"))(shop))
         for system in ("watcher", None):
-            there = shop.attach(system=system)
-            assert until(lambda there=there: rules_and_names(there)) == {(rule, name)}
-            state = there.view("overview").state
+            attached = shop.attach(system=system)
+            assert until(lambda attached=attached: rules_and_names(attached)) == {(rule, name)}
+            state = attached.view("overview").state
             pictures.check(overview, state)
             if (line := state.findings[0].line) != "%natslab sample":
                 assert name in repr(go(line))
@@ -70,26 +70,26 @@ def test_problem_is_found_but_its_healthy_lookalike_is_not(tmp_path, rule, name)
 def test_sample_finds_typos_and_subjects_without_subscribers(shop, system):
     run(troubles.never_answered(shop))
     run(troubles.nobody_hears(shop))
-    there = shop.attach("app", system)
+    attached = shop.attach("app", system)
     result = go("natslab sample --count 60 -f")
     assert sum(one["messages"] for one in result) == 60
     expected = {
         ("near miss", "shop.resreve.eu"),
         ("nobody hears", "shop.clicks"),
     }
-    assert rules_and_names(there) == expected
+    assert rules_and_names(attached) == expected
     assert mentions(repr(result), "checkout", "inventory", "shop.reserve.*")
-    pictures.check(overview, there.view("overview").state)
+    pictures.check(overview, attached.view("overview").state)
     go("sub shop.clicks")
-    assert ("nobody hears", "shop.clicks") not in rules_and_names(there)
+    assert ("nobody hears", "shop.clicks") not in rules_and_names(attached)
 
 
 @pytest.mark.parametrize(("limit", "expected"), [("10", {("threshold", "billing")}), ("1000", set())])
 def test_metadata_threshold_overrides_the_default(shop, limit, expected):
     run(troubles.never_acks(shop, metadata={"io.nats.monitor.unprocessed-critical": limit}))
-    there = shop.attach()
+    attached = shop.attach()
     until(lambda: go("consumer info ORDERS billing").json()["delivered"]["consumer_seq"] > 20)
-    assert rules_and_names(there) == expected
+    assert rules_and_names(attached) == expected
 
 
 def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatch, snapshot):
@@ -108,11 +108,11 @@ def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatc
             shop.start(*shop.ports)
             until(lambda: run(make(client, "SAFE", num_replicas=3)))
         until(lambda: run(make(client, "LONE", placement=Placement(tags=["e3"]))))
-        there = shop.attach()
+        attached = shop.attach()
         monkeypatch.setattr(servers, "RESTART_GRACE", 60.0)
         shop.kill("e3")
-        assert not rules_and_names(there)
-        assert there.view("overview").describe() == snapshot
+        assert not rules_and_names(attached)
+        assert attached.view("overview").describe() == snapshot
         monkeypatch.setattr(servers, "RESTART_GRACE", 3.0)
 
         def only_finding(attached):
@@ -121,14 +121,14 @@ def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatc
             alone = [(f.rule, f.name) for f in findings] == [("server down", "e3")]
             return alone and mentions(findings[0].sentence, "LONE", 1) and findings[0].sentence
 
-        sentence = until(lambda: only_finding(there))
+        sentence = until(lambda: only_finding(attached))
         assert sentence == snapshot
-        pictures.check(overview, there.view("overview").state)
+        pictures.check(overview, attached.view("overview").state)
         for system in ("watcher", None):  # these never saw e3 running
-            there = shop.attach(system=system)
-            until(lambda there=there: only_finding(there) == sentence)
+            attached = shop.attach(system=system)
+            until(lambda attached=attached: only_finding(attached) == sentence)
         shop.start("e3")
-        until(lambda: not rules_and_names(there))
+        until(lambda: not rules_and_names(attached))
 
 
 def test_mirror_behind_a_slow_link_is_reported():
@@ -194,14 +194,14 @@ def test_findings_are_left_aligned_and_numbers_are_not(shop):
 
 def test_mirror_with_a_missing_origin_is_reported(shop, monkeypatch):
     monkeypatch.setattr(replication, "CATCH_UP", 0.0)
-    there = shop.attach("app")
+    attached = shop.attach("app")
     go("stream add ORDERS --subjects orders --defaults -f")
     go("stream add GOOD --mirror ORDERS --defaults -f")
     go("stream add LOST --mirror ORDRES --defaults -f")
     until(
-        lambda: rules_and_names(there) == {("origin lost", "LOST")}
+        lambda: rules_and_names(attached) == {("origin lost", "LOST")}
     )  # GOOD needs a moment for its first contact
-    pictures.check(overview, there.view("overview").state)
+    pictures.check(overview, attached.view("overview").state)
 
 
 def test_meta_group_without_a_majority_is_reported(tmp_path, monkeypatch):
@@ -210,6 +210,6 @@ def test_meta_group_without_a_majority_is_reported(tmp_path, monkeypatch):
         for name in shop.ports:
             shop.kill(name)
         shop.start("e1")
-        there = shop.attach()
-        until(lambda: rules_and_names(there) == {("no meta leader", "JetStream"), ("route down", "e1")})
-        pictures.check(overview, there.view("overview").state)
+        attached = shop.attach()
+        until(lambda: rules_and_names(attached) == {("no meta leader", "JetStream"), ("route down", "e1")})
+        pictures.check(overview, attached.view("overview").state)

@@ -49,15 +49,15 @@ def workers() -> list[int]:
 
 @pytest.mark.slow
 def test_bench_pub_and_sub_count_all_messages(lab: Lab, go: Bench, wait_for: Waiting, snapshot) -> None:
-    heard = go("bench sub {s}.one --msgs 3000 --clients 2")
-    said = go("bench pub {s}.one --msgs 3001 --clients 2 --size 16")
-    assert said.count == said.facts["counted"] == 3001
-    assert said.bytes == 3001 * 16
-    assert said.receivers == [heard]
-    assert heard.ended
-    assert heard.result.count == 6000
-    assert heard.result.bytes == 6000 * 16
-    first, second, *_ = repr(said).splitlines()
+    subscriber = go("bench sub {s}.one --msgs 3000 --clients 2")
+    published = go("bench pub {s}.one --msgs 3001 --clients 2 --size 16")
+    assert published.count == published.facts["counted"] == 3001
+    assert published.bytes == 3001 * 16
+    assert published.receivers == [subscriber]
+    assert subscriber.ended
+    assert subscriber.result.count == 6000
+    assert subscriber.result.bytes == 6000 * 16
+    first, second, *_ = repr(published).splitlines()
     assert mentions(first, "3,001", "16 B", "2 clients", "n1")
     assert stable(first) == snapshot
     assert second.startswith("measured: ")
