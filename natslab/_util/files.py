@@ -16,6 +16,8 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any, cast
 
 from natslab._system import files as system
+from natslab._util.escaping import one_line
+from natslab.errors import CommandError, NatslabError
 
 if TYPE_CHECKING:
     import yaml
@@ -29,6 +31,7 @@ MAX_YAML_VALUES = 100_000
 MAX_GUNZIP_SIZE = 128 * MB
 MAX_DAMAGED_LINES = 10_000  # after which a reader of JSON lines gives up
 
+_CHECK_PATH = "Check that the path is correct and that the file is readable."
 _TEMP_SUFFIX = ".natslab-tmp"
 _DESCRIPTOR = re.compile(r"/dev/(?:std(?:out|err)$|fd/)")  # may lead to a file that the shell has open
 
@@ -53,6 +56,24 @@ class EncodingError(ValueError):
     def explain(self, file: object) -> tuple[str, str]:
         """Return the problem and the remedy for a NatslabError about `file`, a path or a name."""
         return f"{file} cannot be read: {self._cause}.", "If it is the right file, save it as UTF-8."
+
+
+@contextlib.contextmanager
+def explaining_read_errors(
+    file: object, hint: str = _CHECK_PATH, error_type: type[NatslabError] = CommandError, limit_hint: str = ""
+) -> Iterator[None]:
+    """Turn the block's OSError, LimitError or EncodingError into `error_type`, which names `file`.
+
+    `hint` is the remedy for an OSError, and also for a LimitError unless there is a `limit_hint`.
+    """
+    try:
+        yield
+    except OSError as e:
+        raise error_type(f"{file} cannot be read: {e.strerror or e}.", hint) from None
+    except LimitError as e:
+        raise error_type(f"{file} cannot be read: {e}.", limit_hint or hint) from None
+    except EncodingError as e:
+        raise error_type(*e.explain(file)) from None
 
 
 class Batch:
@@ -296,6 +317,12 @@ def gunzip(content: bytes) -> bytes:
             return read_stream(cast("IO[bytes]", source), MAX_GUNZIP_SIZE)
     except (OSError, EOFError, zlib.error) as error:
         raise ValueError("its compressed data is damaged") from error
+
+
+def read_text(path: Path, max_size: int = MAX_FILE_SIZE, hint: str = _CHECK_PATH) -> str:
+    """Return a file's text, as `decode_text` decodes it. Raises CommandError with `hint` as its remedy."""
+    with explaining_read_errors(one_line(str(path), 200), hint):
+        return decode_text(read_bytes(path, max_size))
 
 
 def read_json(path: Path, max_size: int = MAX_FILE_SIZE) -> Any:

@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 from natslab._system.paths import check_file_name
 from natslab._util import notices
-from natslab._util.files import MB, EncodingError, decode_text, read_bytes
+from natslab._util.files import MB, EncodingError, decode_text, read_bytes, read_text
 from natslab._util.text import available_hint, command
 from natslab._util.xdg import xdg_home
 from natslab.auth import claims, keys, shape, validation, writing
@@ -141,13 +141,7 @@ class Entity:
     @property
     def token(self) -> str:
         """The stored JWT, read from its file. Raises CommandError if that fails."""
-        try:
-            return decode_text(read_bytes(self.path, MAX_JWT_SIZE)).strip()
-        except (OSError, ValueError) as error:
-            reason = getattr(error, "strerror", error)
-            raise CommandError(
-                f"{self.path} cannot be read: {reason}.", "Restore it from a backup."
-            ) from None
+        return read_text(self.path, MAX_JWT_SIZE, "Restore it from a backup.").strip()
 
     @property
     def signing_keys(self) -> list[str]:

@@ -21,10 +21,9 @@ from natslab._util.files import (
     MAX_DAMAGED_LINES,
     MAX_DEPTH,
     MB,
-    EncodingError,
-    LimitError,
     check_depth,
     decode_json_lines,
+    explaining_read_errors,
     read_bytes,
 )
 from natslab._util.generated import writing_output
@@ -268,22 +267,12 @@ class Tape:
         large, not a tape, or has events of a newer natslab.
         """
         source = Path(path)
-        try:
+        hint = "Check that the file exists and that you have permission to read it."
+        limit_hint = "Check that the path points to a complete file saved with %natslab save."
+        with explaining_read_errors(f"The tape {source}", hint, LabError, limit_hint):
             content = read_bytes(source, MAX_SIZE)
             if not content.startswith(b'{"'):  # another program saved it with a byte order mark
                 content = decode_json_lines(content).encode()
-        except EncodingError as e:
-            raise LabError(*e.explain(f"The tape {source}")) from None
-        except OSError as e:
-            raise LabError(
-                f"The tape {source} cannot be read: {e.strerror}.",
-                "Check that the file exists and that you have permission to read it.",
-            ) from None
-        except LimitError as e:
-            raise LabError(
-                f"The tape {source} cannot be read: {e}.",
-                "Check that the path points to a complete file saved with %natslab save.",
-            ) from None
         body = content.rstrip()  # an editor may have added a line end
         trailer = _decode(body[body.rfind(b"\n") + 1 :], _Last)
         head, damaged = _decode(body.partition(b"\n")[0], _Head), []

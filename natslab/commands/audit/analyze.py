@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.files import EncodingError, LimitError, read_json
+from natslab._util.files import explaining_read_errors, read_json
 from natslab.commands.audit import AUDIT
 from natslab.commands.audit.checks import CHECKS, FAIL, WARN, Check, NoData
 from natslab.commands.common.capture import AuditArchive
@@ -105,19 +105,11 @@ def _load_analysis(path: Path) -> dict[str, Any]:
     """Return the analysis saved in a JSON file. Raises CommandError if it is unreadable or invalid."""
     hint = "To save an analysis, run: %nats audit analyze ARCHIVE --save FILE"
     try:
-        analysis = read_json(path)
+        with explaining_read_errors(path, limit_hint=hint):
+            analysis = read_json(path)
         if analysis["type"] == "io.nats.audit.v1.analysis" and isinstance(analysis["checks"], list):
             Analysis(analysis, sys.maxsize, False).text()  # fails here, not when shown, if a field is missing
             return dict(analysis)
-    except OSError as e:
-        raise CommandError(
-            f"{path} cannot be read: {e.strerror}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
-    except EncodingError as e:
-        raise CommandError(*e.explain(path)) from None
-    except LimitError as e:
-        raise CommandError(f"{path} cannot be read: {e}.", hint) from None
     except (ValueError, KeyError, TypeError, AttributeError):
         pass
     raise CommandError(f"{path} does not contain an analysis saved by `audit analyze --save`.", hint)

@@ -10,7 +10,7 @@ import click
 import yaml
 
 from natslab._util.escaping import one_line
-from natslab._util.files import MB, EncodingError, LimitError, decode_text, load_yaml, read_bytes
+from natslab._util.files import MB, decode_text, explaining_read_errors, load_yaml, read_bytes
 from natslab._util.text import available_hint, quoted
 from natslab.auth.store import Account
 from natslab.commands.auth.account import ACCOUNT
@@ -107,7 +107,8 @@ def check_targets(source: str, targets: list[str]) -> None:
 def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
     """Return the targets of each source subject from a YAML or JSON file. Raises CommandError."""
     try:
-        document = load_yaml(decode_text(read_bytes(path, MB)))
+        with explaining_read_errors(one_line(str(path), 200), limit_hint="Use a smaller file."):
+            document = load_yaml(decode_text(read_bytes(path, MB)))
         return {
             str(source): [
                 {k: target[k] for k in ("subject", "weight", "cluster") if target.get(k)}
@@ -115,17 +116,6 @@ def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
             ]
             for source, targets in document.items()
         }
-    except OSError as e:
-        raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
-    except EncodingError as e:
-        raise CommandError(*e.explain(one_line(str(path), 200))) from None
-    except LimitError as e:
-        raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e}.", "Use a smaller file."
-        ) from None
     except (ValueError, TypeError, AttributeError, yaml.YAMLError):
         raise CommandError(
             f"{one_line(str(path), 200)} does not contain valid mappings.",

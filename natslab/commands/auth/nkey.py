@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.files import EncodingError, decode_text
+from natslab._util.files import explaining_read_errors, read_text
 from natslab.auth import keys, store
 from natslab.commands.auth import AUTH
 from natslab.commands.common.context import Context
@@ -77,7 +77,7 @@ def sign(context: Context, file: Path, key: Path) -> Text:
 @_KEY
 def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
     """Verify a file's signature, using either a public key or a seed."""
-    encoded = _read_text(signature).strip()
+    encoded = read_text(signature).strip()
     try:
         raw = base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4))
     except binascii.Error:
@@ -139,23 +139,10 @@ def _write_or_show(data: bytes, output: Path | None) -> Text:
 
 def _read_file(path: Path) -> bytes:
     """Return the bytes of a file. Raises CommandError if it cannot be read."""
-    try:
+    with explaining_read_errors(one_line(str(path), 200)):
         return path.read_bytes()
-    except OSError as e:
-        raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
-
-
-def _read_text(path: Path) -> str:
-    """Return the contents of a file as text. Raises CommandError if it is unreadable or not text."""
-    try:
-        return decode_text(_read_file(path))
-    except EncodingError as e:
-        raise CommandError(*e.explain(one_line(str(path), 200))) from None
 
 
 def _read_key(path: Path) -> str:
     """Return the NKey seed or public key that a file contains. Raises CommandError."""
-    return keys.find_key(_read_text(path), one_line(str(path), 200))
+    return keys.find_key(read_text(path), one_line(str(path), 200))

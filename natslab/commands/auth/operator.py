@@ -13,7 +13,7 @@ import click
 
 from natslab._util import notices
 from natslab._util.escaping import one_line
-from natslab._util.files import MB, EncodingError, LimitError, decode_text, load_json, read_bytes
+from natslab._util.files import MB, load_json, read_text
 from natslab._util.text import command
 from natslab.auth import keys, store
 from natslab.auth.store import Entity, Operator
@@ -174,30 +174,13 @@ def select(context: Context, name: str | None) -> Text:
 @click.argument("key", type=FILE, nargs=-1)
 def import_(context: Context, token: Path, key: tuple[Path, ...]) -> ClaimsInfo:
     """Import an operator from its JWT, along with any seeds that you have for it."""
-    text = _read_text(token)
+    text = read_text(token, MB)
     jwt = (
         match[0] if (match := re.search(r"^eyJ\S+", text, re.MULTILINE)) else text.strip()
     )  # the JWT may have BEGIN and END lines
     name = store.parse(jwt, "operator", one_line(str(token), 200)).get("name") or token.stem
-    seeds = [keys.find_key(_read_text(path), str(path)) for path in key]
+    seeds = [keys.find_key(read_text(path, MB), str(path)) for path in key]
     return _make_result(Operator.install(name, jwt, seeds, {}, common.nsc_home()))
-
-
-def _read_text(path: Path, max_size: int = MB) -> str:
-    """Return the text of a file. Raises CommandError if it is unreadable or over `max_size` bytes."""
-    try:
-        return decode_text(read_bytes(path, max_size))
-    except EncodingError as e:
-        raise CommandError(*e.explain(one_line(str(path), 200))) from None
-    except LimitError as error:
-        raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {error}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
-    except (OSError, ValueError):
-        raise CommandError(
-            f"{one_line(str(path), 200)} is not a text file.", "Check that the path points to the right file."
-        ) from None
 
 
 # Backups use the same format as the nats CLI.
@@ -218,7 +201,7 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     document = {**_backup_entry(operator), "accounts": accounts}
     data = json.dumps(document, indent=2)
     if key is not None:
-        seed = keys.find_key(_read_text(key), str(key))
+        seed = keys.find_key(read_text(key, MB), str(key))
         data = base64.b64encode(keys.seal(seed, data.encode(), keys.public_key(seed))).decode()
     store.write(output, data)
     result = Text(f"Backed up the operator {name} to {one_line(str(output), 200)}.")
@@ -253,9 +236,9 @@ def _backup_entry(holder: Entity) -> dict[str, Any]:
 @flag("--key", type=FILE, help="decrypt the backup with this curve key")
 def restore(context: Context, name: str, input: Path, key: Path | None) -> ClaimsInfo:
     """Restore an operator from a backup."""
-    text = _read_text(input, _MAX_BACKUP_SIZE)
+    text = read_text(input, _MAX_BACKUP_SIZE)
     if key is not None:
-        seed = keys.find_key(_read_text(key), str(key))
+        seed = keys.find_key(read_text(key, MB), str(key))
         try:
             text = keys.unseal(seed, base64.b64decode(text), keys.public_key(seed)).decode()
         except ValueError:

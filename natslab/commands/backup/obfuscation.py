@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import EncodingError, read_json
+from natslab._util.files import explaining_read_errors, read_json
 from natslab.commands.backup.archive import Entry, to_bytes
 from natslab.errors import CommandError
 
@@ -47,17 +47,14 @@ class Obfuscator:
         """Return the obfuscator that wrote a key file. Raises CommandError if the file is not intact."""
         hint = "Specify the .keys.json file that `backup edit --obfuscate` wrote beside its target."
         try:
-            content = read_json(path)
+            with explaining_read_errors(path, hint):
+                content = read_json(path)
             secret, originals = base64.b64decode(content["secret"], validate=True), content["map"]
             obfuscator = cls(secret)
             if (content["version"], len(secret)) == (_KEY_FILE_VERSION, _SECRET_SIZE) and all(
                 obfuscator._hash(name) == hashed for hashed, name in originals.items()
             ):
                 return obfuscator
-        except OSError as e:
-            raise CommandError(f"{path} cannot be read: {e.strerror}.", hint) from None
-        except EncodingError as e:
-            raise CommandError(*e.explain(path)) from None
         except (ValueError, LookupError, TypeError, AttributeError):
             pass
         raise CommandError(f"{path} is not a key file, or it is damaged.", hint)

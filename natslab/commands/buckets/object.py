@@ -15,7 +15,7 @@ import click
 from natslab import frontend
 from natslab._system.paths import is_file_name, to_slashes
 from natslab._util.escaping import one_line
-from natslab._util.files import rewriting
+from natslab._util.files import explaining_read_errors, rewriting
 from natslab._util.text import available_hint, command, format_size, quoted
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.objectstore import STREAM_PREFIX, ObjectInfo, ObjectStore, check_name
@@ -213,13 +213,9 @@ async def _stdin_chunks(chunk: int) -> AsyncIterator[bytes]:
 
     It is read on a thread, so that a slow pipe blocks neither the connection nor Ctrl-C.
     """
-    try:
+    with explaining_read_errors("Standard input", "Specify a file instead.", ClientError):
         while piece := await asyncio.to_thread(sys.stdin.buffer.read, chunk):
             yield piece
-    except OSError as e:
-        raise ClientError(
-            f"Standard input cannot be read: {e.strerror}.", "Specify a file instead."
-        ) from None
 
 
 def _default_name(file: Path | None) -> str:
@@ -233,24 +229,16 @@ def _open_chunked(path: Path) -> Iterator[Any]:
 
     Raises CommandError if the file cannot be opened.
     """
-    try:
+    with explaining_read_errors(repr(str(path))):
         file = path.open("rb")
-    except OSError as e:
-        raise CommandError(
-            f"{str(path)!r} cannot be read: {e.strerror}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
 
     def read_chunks(chunk: int) -> Iterator[bytes]:
         """Yield the file's contents in pieces of `chunk` bytes. Raises ClientError on a read error."""
         while True:
-            try:
+            with explaining_read_errors(
+                repr(str(path)), "Check that the path points to a regular file.", ClientError
+            ):
                 piece = file.read(chunk)
-            except OSError as e:
-                raise ClientError(
-                    f"{str(path)!r} cannot be read: {e.strerror}.",
-                    "Check that the path points to a regular file.",
-                ) from None
             if not piece:
                 return
             yield piece

@@ -7,7 +7,7 @@ import os
 import re
 from pathlib import Path
 
-from natslab._util.files import MB, EncodingError, LimitError, decode_text, read_bytes
+from natslab._util.files import MB, EncodingError, decode_text, explaining_read_errors, read_bytes
 from natslab.errors import ClientError
 
 _URI = re.compile(r"(file|env|nsc|op)://(.*)|(data):([^,]*;\s*base64\b[^,]*,.*)", re.IGNORECASE | re.DOTALL)
@@ -65,16 +65,9 @@ def _expand_path(path: str, flag: str) -> str:
 
 def read_file(path: Path) -> str:
     """Return the text of a file of at most 1 MB. Raises ClientError."""
-    try:
+    hint = "Check that the path is correct and that the file is readable and no larger than 1 MB."
+    with explaining_read_errors(repr(str(path)), hint, ClientError):
         return decode_text(read_bytes(path, MB))
-    except (OSError, LimitError) as error:
-        reason = getattr(error, "strerror", None) or error
-        raise ClientError(
-            f"{str(path)!r} cannot be read: {reason}.",
-            "Check that the path is correct and that the file is readable and no larger than 1 MB.",
-        ) from None
-    except EncodingError as e:
-        raise ClientError(*e.explain(repr(str(path)))) from None
 
 
 def read(location: Path | str, flag: str) -> str:

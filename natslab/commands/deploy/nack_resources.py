@@ -10,12 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.escaping import one_line
-from natslab._util.files import MAX_YAML_SIZE, decode_text, read_bytes
+from natslab._util.files import MAX_YAML_SIZE, decode_text, explaining_read_errors, read_bytes
 from natslab._util.text import available_hint, did_you_mean
 from natslab.clients.keyvalue import check_bucket
 from natslab.commands.buckets.config import kv_stream_config, object_stream_config
 from natslab.commands.deploy.nack_fields import API_VERSION, CONNECTION, CONTROL, KINDS, read_spec
-from natslab.commands.jetstream.config_schema import explaining_read_errors
 from natslab.commands.jetstream.names import check_name
 from natslab.commands.stream.config_flags import origins_of
 from natslab.errors import CommandError, NatslabError
@@ -91,7 +90,7 @@ def read_files(paths: Sequence[Path]) -> list[tuple[str, str]]:
     """Return (name, text) of each file, and of each folder's YAML and JSON files. Raises CommandError."""
     texts = []
     for path in paths:
-        with explaining_read_errors(path):
+        with explaining_read_errors(repr(str(path))):
             if path.is_dir():
                 files = [p for p in sorted(path.iterdir()) if p.suffix in (".yaml", ".yml", ".json")]
                 texts += read_files([file for file in files if file.is_file()])

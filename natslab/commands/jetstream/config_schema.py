@@ -6,19 +6,18 @@ as the clients describe them. Durations become nanoseconds and sizes bytes, as i
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import datetime
 import json
 import re
 import reprlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from natslab._util.escaping import one_line
-from natslab._util.files import EncodingError, LimitError, decode_text
+from natslab._util.files import decode_text, explaining_read_errors
 from natslab._util.text import available_hint, closest, format_ns
 from natslab._util.times import parse_timestamp
 from natslab.commands.common.flags import MAX_INT, MAX_MESSAGE_SIZE, parse_seconds, parse_size
@@ -295,23 +294,9 @@ def take_name(config: dict[str, Any], fields: Sequence[str], given: str | None, 
 
 def read_config_file(path: Path, schema: Schema, noun: str) -> dict[str, Any]:
     """Read a `--config` file and return its validated configuration. Raises CommandError."""
-    with explaining_read_errors(path), path.open("rb") as file:
+    with explaining_read_errors(repr(str(path))), path.open("rb") as file:
         text = decode_text(file.read(_MAX_LENGTH * 4))
     return parse_config(text, schema, noun)
-
-
-@contextlib.contextmanager
-def explaining_read_errors(path: Path) -> Iterator[None]:
-    """Raise CommandError if the block fails to read or decode the file or folder at `path`."""
-    try:
-        yield
-    except (OSError, LimitError) as e:
-        raise CommandError(
-            f"{str(path)!r} cannot be read: {getattr(e, 'strerror', e)}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
-    except EncodingError as e:
-        raise CommandError(*e.explain(repr(str(path)))) from None
 
 
 def format_config_value(value: Any, kind: Any) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import one_line
-from natslab._util.files import EncodingError, LimitError, decode_text, load_json, read_bytes, read_stream
+from natslab._util.files import decode_text, explaining_read_errors, load_json, read_bytes, read_stream
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import compile_regex, flag, switch
 from natslab.commands.common.results import Text
@@ -70,21 +70,11 @@ def info(context: Context, schema: str, yaml: bool) -> Facts:
 def validate(context: Context, schema: str, file: str) -> Facts:
     """Validate a JSON file against the schema of a message type."""
     document = _find_schema(schema)
+    limit_hint = "Copy the part that you want to validate into a smaller file."
     try:
-        content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
-        instance = load_json(decode_text(content))
-    except OSError as e:
-        raise CommandError(
-            f"Could not read {one_line(file, 200)}: {e.strerror}.",
-            "Check that the path is correct and that the file is readable.",
-        ) from None
-    except EncodingError as e:
-        raise CommandError(*e.explain(one_line(file, 200))) from None
-    except LimitError as e:
-        raise CommandError(
-            f"Could not read {one_line(file, 200)}: {e}.",
-            "Copy the part that you want to validate into a smaller file.",
-        ) from None
+        with explaining_read_errors(one_line(file, 200), limit_hint=limit_hint):
+            content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
+            instance = load_json(decode_text(content))
     except ValueError as e:
         raise CommandError(
             f"{one_line(file, 200)} is not valid JSON: {e}.", "Fix the file and try again."

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab import frontend
-from natslab._util.files import EncodingError, LimitError, decode_text, load_json, read_bytes
+from natslab._util.files import decode_text, explaining_read_errors, load_json, read_bytes
 from natslab._util.generated import add_checksum, check_outputs, write_output
 from natslab.course.authoring import kernels, nbval_marks, scenes
 from natslab.course.authoring.boundaries import announce_experiments
@@ -57,14 +57,10 @@ def read_notebook(path: Path) -> Any:
     """Return the notebook in a file as an nbformat node. Raises CommandError that explains what is wrong."""
     import nbformat
 
-    try:
+    with explaining_read_errors(
+        path, "Specify an existing notebook.", limit_hint="Clear its outputs and save it again."
+    ):
         text = decode_text(read_bytes(path))
-    except OSError as e:
-        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Specify an existing notebook.") from None
-    except LimitError as e:
-        raise CommandError(f"{path} cannot be read: {e}.", "Clear its outputs and save it again.") from None
-    except EncodingError as e:
-        raise CommandError(*e.explain(path)) from None
     if not text.strip():
         raise CommandError(f"{path} is empty.", "Save the notebook again, or restore it from a backup.")
     if all(mark.search(text) for mark in _CONFLICT_MARKS):

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
+from natslab._util.files import MB, Batch, explaining_read_errors, read_bytes, read_json, writing_together
 from natslab._util.generated import may_replace
 from natslab._util.text import available_hint, command
 from natslab.course.lessons import book_mark, course, notebook_file, outdated, outline, progress
@@ -433,13 +433,8 @@ def opens_on_course(folder: Path) -> bool:
 
 def _read_content(path: Path) -> bytes:
     """Return a file's bytes. Raises CommandError if it is unreadable or too large."""
-    try:
+    with explaining_read_errors(path, "Move the file out of the lessons folder, then try again."):
         return read_bytes(path)
-    except (OSError, LimitError) as e:
-        reason = e.strerror if isinstance(e, OSError) else e
-        raise CommandError(
-            f"{path} cannot be read: {reason}.", "Move the file out of the lessons folder, then try again."
-        ) from None
 
 
 def _has_run(content: bytes) -> bool:

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 
 import msgspec
 
-from natslab._util.files import MB, EncodingError, decode_text, read_bytes, read_json, write_atomic
+from natslab._util.files import MB, decode_text, explaining_read_errors, read_bytes, read_json, write_atomic
 from natslab._util.text import available_hint, closest, join_names
 from natslab.course.lessons import course, editions, lessons, outline
 from natslab.course.lessons.lesson_cells import role_of
@@ -62,17 +62,11 @@ def load_plan(name: str, folder: Path, added: Mapping[str, dict[str, Any]]) -> t
 
 def _read_file(path: Path) -> _PlanFile:
     """Return the plan in a TOML file. Raises CommandError."""
+    hint = f"Specify a TOML file, or a plan of natslab's: {join_names(list_shipped())}."
+    with explaining_read_errors(f"The plan {path}", hint):
+        text = decode_text(read_bytes(path, MB))
     try:
-        return msgspec.convert(
-            tomllib.loads(_remove_pasted_markup(decode_text(read_bytes(path, MB)))), _PlanFile
-        )
-    except OSError as e:
-        raise CommandError(
-            f"The plan {path} cannot be read: {e.strerror}.",
-            f"Specify a TOML file, or a plan of natslab's: {join_names(list_shipped())}.",
-        ) from None
-    except EncodingError as e:
-        raise CommandError(*e.explain(path)) from None
+        return msgspec.convert(tomllib.loads(_remove_pasted_markup(text)), _PlanFile)
     except (ValueError, RecursionError, msgspec.ValidationError) as e:
         raise CommandError(f"{path} is not a valid plan: {str(e).replace('`$.', '`')}.", _EXAMPLE) from None
 

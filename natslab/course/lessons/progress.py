@@ -18,11 +18,10 @@ import msgspec
 from natslab._util.files import (
     MAX_DAMAGED_LINES,
     MB,
-    EncodingError,
-    LimitError,
     append_line,
     decode_json_lines,
     describe_lines,
+    explaining_read_errors,
     load_json,
     read_bytes,
 )
@@ -132,18 +131,12 @@ def read_all_records(folder: Path, problems: list[str] | None = None) -> list[Re
     a newer natslab wrote it.
     """
     path = folder / FILE
-    try:
-        content = read_bytes(path, MAX_SIZE)
-    except FileNotFoundError:
-        return []
-    except OSError as e:
-        raise CommandError(
-            f"{path} cannot be read: {e.strerror}.", "Check the file's permissions, or remove it."
-        ) from None
-    except LimitError as e:
-        raise CommandError(
-            f"{path} cannot be read: {e}.", "Remove the file, or restore it from a backup."
-        ) from None
+    limit_hint = "Remove the file, or restore it from a backup."
+    with explaining_read_errors(path, "Check the file's permissions, or remove it.", limit_hint=limit_hint):
+        try:
+            content = read_bytes(path, MAX_SIZE)
+        except FileNotFoundError:
+            return []
     return parse_records(content, str(path), problems)
 
 
@@ -151,10 +144,8 @@ def parse_records(content: bytes, label: str, problems: list[str] | None = None)
     """Return the records in a progress file's content, like `read_all_records`; messages call it `label`."""
     if len(content) > MAX_SIZE:
         raise CommandError(f"{label} is larger than {MAX_SIZE // MB} MB.", "Remove the file.")
-    try:
+    with explaining_read_errors(label):
         text = decode_json_lines(content)
-    except EncodingError as e:
-        raise CommandError(*e.explain(label)) from None
     records = []
     damaged: list[int] = []
     for number, fields in _json_objects(text):

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from natslab._system.commands import list_programs
-from natslab._util.files import EncodingError, LimitError, decode_text, read_bytes
+from natslab._util.files import decode_text, explaining_read_errors, read_bytes
 from natslab._util.text import join_names
 from natslab.errors import CommandError
 from natslab.servers.programs.launch import search_path
@@ -76,15 +76,8 @@ class Source:
     @classmethod
     def from_file(cls, path: Path, language: Language | None = None) -> Source:
         """Return the code in a file. Raises CommandError if it cannot be read, or has none that can run."""
-        try:
+        with explaining_read_errors(path, "Specify a source file, saved as UTF-8."):
             text = decode_text(read_bytes(path, MAX_SIZE))
-        except EncodingError as e:
-            raise CommandError(*e.explain(path)) from None
-        except (OSError, LimitError) as e:
-            reason = e.strerror if isinstance(e, OSError) else e
-            raise CommandError(
-                f"{path} cannot be read: {reason}.", "Specify a source file, saved as UTF-8."
-            ) from None
         suffix = path.suffix.lower()
         if language is None and suffix in _OTHER_SUFFIXES:
             error = refuse_language(Finding(BY_LABEL[suffix[1:]], 0))

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from natslab._util.files import EncodingError, LimitError, decode_text, read_bytes
+from natslab._util.files import LimitError, decode_text, explaining_read_errors, read_bytes
 from natslab.errors import LabError
 from natslab.servers.config.parser import MAX_TEXT, VARIABLE_NAME
 
@@ -21,10 +21,8 @@ def read_text(path: Path) -> str:
 
 def decode_content(path: Path, content: bytes, errors: str = "strict") -> str:
     """Decode the content of the file at `path` like `decode_text`. Raises LabError if it is not text."""
-    try:
+    with explaining_read_errors(path, error_type=LabError):
         return decode_text(content, errors)
-    except EncodingError as e:
-        raise LabError(*e.explain(path)) from None
 
 
 def read_content(path: Path) -> bytes:
