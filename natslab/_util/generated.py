@@ -122,18 +122,18 @@ def writing_outputs(*, force: bool = False, record: bool = True) -> Iterator[Out
 
 
 @contextlib.contextmanager
-def writing_output(path: Path, mode: int = 0o666, *, force: bool = False) -> Iterator[IO[bytes]]:
+def writing_output(path: Path, *, force: bool = False) -> Iterator[IO[bytes]]:
     """Open an output that the user named. It is written only if the block ends without an exception.
 
     Raises ExistingFileError or OSError, already on entry where possible.
     """
-    with writing_outputs(force=force) as batch, batch.open(path, mode) as out:
+    with writing_outputs(force=force) as batch, batch.open(path) as out:
         yield out
 
 
-def write_output(path: Path, content: str | bytes, mode: int = 0o666, *, force: bool = False) -> None:
+def write_output(path: Path, content: str | bytes, *, force: bool = False) -> None:
     """Write `content` (text as UTF-8) to an output that the user named. Raises like `writing_output`."""
-    with writing_output(path, mode, force=force) as out:
+    with writing_output(path, force=force) as out:
         out.write(content.encode() if isinstance(content, str) else content)
 
 

@@ -54,6 +54,19 @@ class StoredMessage:
         self.pending = pending  # in a batch, the number of further matching messages
 
 
+async def fetch_subject_counts(api: Api, stream: str, filter: str) -> dict[str, int]:
+    """Return the number of messages per subject that matches `filter`, fetched in pages of 100,000."""
+    counts: dict[str, int] = {}
+    while True:
+        response = await api.call(
+            f"STREAM.INFO.{stream}", {"subjects_filter": filter or ">", "offset": len(counts)}
+        )
+        page = response["state"].get("subjects") or {}
+        counts |= page
+        if not page or len(counts) >= response.get("total", 0):
+            return counts
+
+
 class StreamReader:
     """Reads stored messages from one stream. `config` is the stream's configuration from STREAM.INFO."""
 
@@ -120,7 +133,7 @@ class StreamReader:
             async for message in self.iter_messages(pattern, _MAX_BATCH):
                 latest[message.subject] = message
             return sorted(latest.values(), key=lambda message: message.subject)
-        names = sorted(await self.count_subjects(pattern))
+        names = sorted(await fetch_subject_counts(self.api, self.stream, pattern))
         if not self._can_batch:
             groups = [names[i : i + _CONCURRENT_GETS] for i in range(0, len(names), _CONCURRENT_GETS)]
             lasts = [message for group in groups for message in await asyncio.gather(*map(self.last, group))]
@@ -148,18 +161,6 @@ class StreamReader:
             size += name_size
         if group:
             yield group
-
-    async def count_subjects(self, pattern: str = ">") -> dict[str, int]:
-        """Return the number of messages on each subject that matches `pattern`."""
-        counts: dict[str, int] = {}
-        while True:
-            info = await self.api.call(
-                f"STREAM.INFO.{self.stream}", {"subjects_filter": pattern, "offset": len(counts)}
-            )
-            page = info["state"].get("subjects") or {}
-            counts |= page
-            if not page or len(counts) >= info.get("total", 0):
-                return counts
 
     async def _get_by_api(self, body: dict[str, Any]) -> StoredMessage | None:
         """Fetch and return one message with STREAM.MSG.GET; None if there is no such message."""

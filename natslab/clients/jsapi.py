@@ -19,6 +19,7 @@ from nats.aio.msg import Msg
 
 from natslab._util import notices
 from natslab._util.files import load_json
+from natslab._util.subjects import overlaps
 from natslab._util.text import available_hint, closest, command, format_size, join_names
 from natslab.clients import server_features
 from natslab.clients.in_flight import untraced
@@ -218,14 +219,7 @@ class Api:
                 error.what, error.hint = error.args = explanation
         return error
 
-    async def call_raw(
-        self,
-        subject: str,
-        data: bytes = b"",
-        *,
-        timeout: float | None = None,
-        headers: dict[str, str] | None = None,
-    ) -> Msg:
+    async def call_raw(self, subject: str, data: bytes = b"", *, timeout: float | None = None) -> Msg:
         """Send bytes to `subject` (without the prefix), and return the reply message unparsed.
 
         A status in it (404, 408) is left to the caller. Raises NoResponders or Timeout. The exchange is
@@ -235,7 +229,7 @@ class Api:
         full_subject = f"{self.prefix}.{subject}"
         try:
             with untraced():
-                reply = await self.client.request(full_subject, data, timeout=wait, headers=headers)
+                reply = await self.client.request(full_subject, data, timeout=wait)
         except nats.errors.NoRespondersError:
             raise NoResponders(
                 f"JetStream is not responding on {full_subject}.",
@@ -439,7 +433,7 @@ async def _explain_overlap(
             if name == stream:
                 continue
             config = (await api.call(f"STREAM.INFO.{name}"))["config"]
-            taken = next((s for s in config.get("subjects") or [] if _subjects_overlap(s, wanted)), "")
+            taken = next((s for s in config.get("subjects") or [] if overlaps(s, wanted)), "")
             clause = f", which overlaps with {wanted}" if taken != wanted else ""
             return (
                 f"Stream {name} already captures {taken or wanted}{clause}, and the subjects of two "
@@ -516,14 +510,3 @@ _EXPLAINERS: dict[
     10100: _explain_work_queue,
     10149: _explain_missing_consumer,
 }
-
-
-def _subjects_overlap(first: str, second: str) -> bool:
-    """Return whether a message could match both subjects."""
-    a, b = first.split("."), second.split(".")
-    for x, y in zip(a, b, strict=False):
-        if ">" in (x, y):
-            return True
-        if x != y and "*" not in (x, y):
-            return False
-    return len(a) == len(b)

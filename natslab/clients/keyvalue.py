@@ -95,6 +95,23 @@ def check_key(key: str, *, pattern: bool = False) -> str:
     return key
 
 
+async def fetch_bucket_info(api: Api, prefix: str, name: str, noun: str, group: str) -> dict[str, Any]:
+    """Return the STREAM.INFO reply for a bucket. Raises JetStreamError, which suggests `%js GROUP add`."""
+    try:
+        return await api.call(f"STREAM.INFO.{prefix}{name}")
+    except JetStreamError as e:
+        if e.code != 10059:
+            raise
+        raise JetStreamError(
+            f"There is no {noun} called {name}.",
+            f"To create it, run `{command(f'%js {group} add', name)}`. To list the existing {noun}s, run "
+            f"`%js {group} ls`.",
+            e.code,
+            e.status,
+            e.description,
+        ) from None
+
+
 def _quote_short(text: str) -> str:
     """Return the repr of `text`, cut to 60 characters."""
     return repr(text if len(text) <= 60 else text[:59] + "…")
@@ -122,19 +139,7 @@ class KeyValue:
     async def open(cls, api: Api, name: str) -> KeyValue:
         """Return the bucket of that name. Raises JetStreamError if there is none."""
         check_bucket(name)
-        try:
-            info = await api.call(f"STREAM.INFO.{STREAM_PREFIX}{name}")
-        except JetStreamError as e:
-            if e.code != 10059:
-                raise
-            raise JetStreamError(
-                f"There is no bucket called {name}.",
-                f"To create it, run `{command('%js kv add', name)}`. To list the existing buckets, run "
-                "`%js kv ls`.",
-                e.code,
-                e.status,
-                e.description,
-            ) from None
+        info = await fetch_bucket_info(api, STREAM_PREFIX, name, "bucket", "kv")
         return cls(api, name, info)
 
     def _make_entry(self, message: StoredMessage) -> Entry:

@@ -19,10 +19,11 @@ from nats.nuid import NUID
 
 from natslab._util.files import load_json
 from natslab._util.text import command
+from natslab._util.times import timestamp_in
 from natslab.clients.direct_get import StoredMessage, StreamReader
 from natslab.clients.js_publish import store
-from natslab.clients.jsapi import Api, JetStreamError
-from natslab.clients.keyvalue import check_bucket
+from natslab.clients.jsapi import Api
+from natslab.clients.keyvalue import check_bucket, fetch_bucket_info
 from natslab.errors import ClientError, CommandError, NatslabError
 
 STREAM_PREFIX = "OBJ_"
@@ -92,19 +93,7 @@ class ObjectStore:
     async def open(cls, api: Api, name: str) -> ObjectStore:
         """Return the object store of that name. Raises JetStreamError if there is none."""
         check_bucket(name, "object store")
-        try:
-            info = await api.call(f"STREAM.INFO.{STREAM_PREFIX}{name}")
-        except JetStreamError as e:
-            if e.code != 10059:
-                raise
-            raise JetStreamError(
-                f"There is no object store called {name}.",
-                f"To create it, run `{command('%js object add', name)}`. To list the existing object "
-                "stores, run `%js object ls`.",
-                e.code,
-                e.status,
-                e.description,
-            ) from None
+        info = await fetch_bucket_info(api, STREAM_PREFIX, name, "object store", "object")
         return cls(api, name, info)
 
     @property
@@ -195,7 +184,7 @@ class ObjectStore:
                 "bucket": self.name,
                 "nuid": nuid,
                 "size": size,
-                "mtime": _now_rfc3339(),
+                "mtime": timestamp_in(0),
                 "chunks": chunks,
                 "digest": "SHA-256=" + base64.urlsafe_b64encode(digest.digest()).decode(),
             }
@@ -242,7 +231,7 @@ class ObjectStore:
             "size": 0,
             "chunks": 0,
             "digest": "",
-            "mtime": _now_rfc3339(),
+            "mtime": timestamp_in(0),
         }
         await self._publish(
             self._meta_subject(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP
@@ -263,8 +252,3 @@ async def _to_async(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
     """Yield the pieces of an ordinary iterable asynchronously."""
     for piece in pieces:
         yield piece
-
-
-def _now_rfc3339() -> str:
-    """Return the current UTC time in RFC 3339 format."""
-    return datetime.datetime.now(datetime.UTC).isoformat().replace("+00:00", "Z")

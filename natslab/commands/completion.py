@@ -86,7 +86,7 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
         if open_option is not None:
             open_option = None
         elif word.startswith("-") and word != "-":
-            option = _find_option(command, groups, word.partition("=")[0])
+            option = find_option(command, groups, word.partition("=")[0])
             if option is not None and not option.is_flag and "=" not in word:
                 open_option = option
         elif isinstance(command, registry.Group):
@@ -99,7 +99,7 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
             given.append(word)
     if open_option is None and typed.startswith("--") and "=" in typed:
         flag, _, value = typed.partition("=")
-        open_option = _find_option(command, groups, flag)
+        open_option = find_option(command, groups, flag)
         if open_option is None or open_option.is_flag:
             return [], False
         return [
@@ -131,7 +131,7 @@ def _group_name(groups: list[Group]) -> str:
     return (groups[-1].name or "") if groups else ""
 
 
-def _find_option(command: Group | Verb, groups: list[Group], flag: str) -> click.Option | None:
+def find_option(command: Group | Verb, groups: list[Group], flag: str) -> click.Option | None:
     """Return the option `flag` of a command or of its enclosing groups; None if it is unknown."""
     import click
 

@@ -405,6 +405,7 @@ def security_policy() -> str:
     return f'<meta http-equiv="Content-Security-Policy" content="{rules}">'
 
 
+@cache
 def stylesheet() -> str:
     """Return the renderer's CSS."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))

@@ -25,8 +25,6 @@ from natslab.loop import loop
 from natslab.playback.message_fate import explain_message
 from natslab.playback.player import Player
 from natslab.playback.presence import PRESENCE
-from natslab.playback.scene_diff import MAX_DELTA_SIZE as MAX_DELTA_SIZE
-from natslab.playback.scene_diff import MAX_SCENE_SIZE as MAX_SCENE_SIZE
 from natslab.playback.scene_diff import SceneEncoder
 from natslab.playback.steps import find_steps
 from natslab.playback.timeline import shared_timeline

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable
-from functools import cache
 from typing import Any
 
 import anywidget
@@ -14,16 +13,10 @@ from natslab._patches.comms import use_subshell
 from natslab.drawing.pen import label
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import CommandError
+from natslab.playback.html_page import stylesheet
 from natslab.playback.moment import describe_moment
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import FrameSender
-
-
-@cache
-def _stylesheets() -> str:
-    """Return the renderer's CSS."""
-    return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
-
 
 _widgets: weakref.WeakValueDictionary[str, ViewWidget] = weakref.WeakValueDictionary()
 
@@ -77,7 +70,7 @@ class ViewWidget(anywidget.AnyWidget):
             view=player.name,
             of=list(player.filters),
             attached=attached,
-            _css=_stylesheets(),
+            _css=stylesheet(),
             replay=replay or 0,
             timeline=replay is None,
             title=player.view.TITLE,

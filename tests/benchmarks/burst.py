@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 import natslab
-from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE
+from natslab.playback.scene_diff import MAX_DELTA_SIZE, MAX_SCENE_SIZE
 from natslab.tape.event import Many, Pub, Recv
 from natslab.views import _contract
 from tests.benchmarks import browserless

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from natslab._util.subjects import overlaps
 from natslab.clients.jsapi import JetStreamError
-from natslab.commands.consumer.config_flags import patterns_overlap
 from natslab.errors import ClientError, CommandError
 from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
@@ -501,5 +501,5 @@ def test_explain_shows_the_api_request(go: Bench) -> None:
     ],
 )  # fmt: skip
 def test_subject_pattern_overlap(one: str, other: str, want: bool) -> None:
-    assert patterns_overlap(one, other) is want
-    assert patterns_overlap(other, one) is want
+    assert overlaps(one, other) is want
+    assert overlaps(other, one) is want

@@ -15,6 +15,7 @@ import pytest
 
 from natslab.course.lessons import editions, outline
 from natslab.course.lessons.lessons import catalogue
+from natslab.course.lessons.marks import solution_lines
 from natslab.course.lessons.sections import sections
 from tests.kit.checkout import ROOT
 
@@ -112,7 +113,7 @@ def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
     (section,) = (part for part in sections(read(path)) if part.title == "In your application")
     code = "\n".join(cells[i].source for i in section.code if "check" not in editions.tags_of(cells[i]))
     assert "nats.connect(" in code and not re.search(r"%nats(?!lab picture)|%js|\blab\.(?!url\b)", code)
-    assert any("await " in editions.solution_in(cell.source) for cell in cells)
+    assert any("await " in solution_lines(cell.source) for cell in cells)
 
 
 def test_prediction_and_task_ids_are_unique_per_lesson_number() -> None:

@@ -11,7 +11,8 @@ import pytest
 
 from natslab.loop import run
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, PERIOD, FrameSender
+from natslab.playback.scene_diff import MAX_DELTA_SIZE, MAX_SCENE_SIZE
+from natslab.playback.stage_protocol import PERIOD, FrameSender
 from natslab.runtime.lab import Lab
 from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT

@@ -17,7 +17,8 @@ import pytest
 import natslab
 from natslab.clients.client import Client
 from natslab.loop import loop
-from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, PERIOD, FrameSender
+from natslab.playback.scene_diff import MAX_DELTA_SIZE, MAX_SCENE_SIZE
+from natslab.playback.stage_protocol import PERIOD, FrameSender
 from natslab.tape.event import Hop, Many, Pub, Recv, Sub
 from natslab.views import _contract
 from tests.kit.waiting import until

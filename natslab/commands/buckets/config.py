@@ -17,7 +17,7 @@ from natslab.clients.jsapi import Api
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, multi_flag
+from natslab.commands.common.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, multi_flag, optional_switch
 from natslab.commands.common.protocol_lines import api_request_lines, format_argument
 from natslab.commands.jetstream.config_schema import (
     KV,
@@ -55,11 +55,6 @@ class _Count(Number):
 _COUNT = _Count(1)
 
 
-def _optional_switch(name: str, help: str) -> Callable[[F], F]:
-    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
-    return click.option(f"--{name}/--no-{name}", default=None, help=help, show_default=False)
-
-
 #: Each flag, with letters for the commands that accept it: k(v), o(bject); a(dd), e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("koae", flag("--description", help="description of the bucket")),
@@ -74,11 +69,11 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("koae", flag("--max-bucket-size", type=SIZE, help="maximum size of the bucket")),
     ("koae", multi_flag("--tags", help="place the bucket on servers with this tag")),
     ("koae", flag("--cluster", help="place the bucket in this cluster")),
-    ("koae", _optional_switch("compress", "compress the stored data")),
+    ("koae", optional_switch("--compress", help="compress the stored data")),
     ("koae", multi_flag("--metadata", help="metadata entry, as key:value")),
     ("kae", flag("--republish-source", help="republish messages that match this subject")),
     ("kae", flag("--republish-destination", help="subject to republish messages to")),
-    ("kae", _optional_switch("republish-headers", "republish only the headers, without the value")),
+    ("kae", optional_switch("--republish-headers", help="republish only the headers, without the value")),
     ("ka", flag("--mirror", help="mirror this bucket")),
     ("ka", flag("--mirror-domain", help="JetStream domain of the mirrored bucket")),
     ("ke", click.option("--no-mirror/--no-no-mirror", default=False, help="stop mirroring")),
@@ -205,7 +200,7 @@ def apply_kv(base: Mapping[str, Any], bucket: str, settings: Mapping[str, Any]) 
 
     A marker TTL also enables `allow_msg_ttl`. A mirror enables `mirror_direct` and removes the subjects.
     """
-    config = _apply_common(base, settings)
+    config = apply_common(base, settings)
     if "history" in settings:
         config["max_msgs_per_subject"] = settings["history"]
     if "max_value_size" in settings:
@@ -244,15 +239,10 @@ def object_stream_config(bucket: str, settings: Mapping[str, Any]) -> dict[str, 
         "allow_rollup_hdrs": True,
         "allow_direct": True,
     }
-    return _apply_common(base, settings)
+    return apply_common(base, settings)
 
 
-def apply_object(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a copy of the stream configuration `base` with the object store's settings applied."""
-    return _apply_common(base, settings)
-
-
-def _apply_common(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
+def apply_common(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the stream configuration `base` with the settings that both bucket kinds share.
 
     `ttl` becomes `max_age` and also the duplicate window, which is 2 minutes if `ttl` is longer or 0.

@@ -23,7 +23,7 @@ from natslab.commands.buckets.changes import add_bucket, explain_add, update_buc
 from natslab.commands.buckets.config import (
     WATCH_EXPLANATION,
     BucketInfo,
-    apply_object,
+    apply_common,
     bucket_argument,
     config_options,
     explain_watch,
@@ -107,7 +107,7 @@ async def add(context: Context, **values: Any) -> Result:
 async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Change:
     """Change an object store's settings. Changes that would remove objects require -f."""
     async with open_store(context, bucket) as objects:
-        config = apply_object(objects.config, read_settings("o", bucket, context.body, flags)[1])
+        config = apply_common(objects.config, read_settings("o", bucket, context.body, flags)[1])
         return await update_bucket(objects.api, "o", objects.info, config, force=force)
 
 

@@ -174,6 +174,17 @@ def switch(
     )
 
 
+def templates_flag(run: F) -> F:
+    """Add --templates, which is on by default, to a command that sends a payload."""
+    help = "expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}"
+    return switch("--templates", default=True, help=help)(run)
+
+
+def optional_switch(name: str, *, help: str) -> Callable[[F], F]:
+    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
+    return click.option(f"{name}/--no-{name.removeprefix('--')}", default=None, help=help)
+
+
 #: Flags that many commands share. JSON has the CLI's -j; the --json that natslab adds has no short form.
 FORCE = switch("--force", "-f", help="confirm the operation")
 REPLACE = switch("--force", "-f", help="replace a file that natslab did not write, or that has changed")

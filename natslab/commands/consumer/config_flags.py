@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 import click
 
 from natslab._util.escaping import one_line
+from natslab._util.subjects import overlaps
 from natslab._util.text import format_ns
 from natslab._util.times import format_timestamp, timestamp_in
 from natslab.clients.subject import check_subject
@@ -20,6 +21,7 @@ from natslab.commands.common.flags import (
     Number,
     flag,
     multi_flag,
+    optional_switch,
     parse_seconds,
     split_commas,
     switch,
@@ -54,11 +56,6 @@ _UNLIMITED_FLAGS = ("max_deliver",)  # -1 means no limit, as in the server
 _ACKS = click.Choice(["none", "all", "explicit", "flow_control"])
 
 
-def _optional_switch(name: str, help: str) -> Callable[[F], F]:
-    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
-    return click.option(f"--{name}/--no-{name}", default=None, help=help)
-
-
 _FLAGS: dict[str, Callable[[Any], Any]] = {
     "ack": flag(
         "--ack",
@@ -91,13 +88,13 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
         "--ephemeral", help="create an ephemeral consumer, which is deleted when it is no longer used"
     ),
     "filter": multi_flag("--filter", help="deliver only messages on these subjects"),
-    "flow_control": _optional_switch(
-        "flow-control", "enable flow control to protect slow clients (push consumers)"
+    "flow_control": optional_switch(
+        "--flow-control", help="enable flow control to protect slow clients (push consumers)"
     ),
     "heartbeat": flag(
         "--heartbeat", type=_DisablingDuration(), help="interval between idle heartbeats (push consumers)"
     ),
-    "headers_only": _optional_switch("headers-only", "deliver only the headers, without payloads"),
+    "headers_only": optional_switch("--headers-only", help="deliver only the headers, without payloads"),
     "max_deliver": flag("--max-deliver", type=_COUNT, help="maximum number of delivery attempts per message"),
     "max_outstanding": flag(
         "--max-outstanding", type=_COUNT, default="-1", hidden=True, help="the same as --max-pending"
@@ -134,7 +131,7 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
         type=_DisablingDuration(),
         help="delete the consumer after it has been inactive for this long",
     ),
-    "memory": _optional_switch("memory", "keep the consumer's state in memory"),
+    "memory": optional_switch("--memory", help="keep the consumer's state in memory"),
     "replicas": flag("--replicas", type=NUMBER, help="number of replicas of the consumer's state"),
     "metadata": multi_flag("--metadata", help="metadata entry, as KEY:VALUE"),
     "pause": flag("--pause", help="start paused, for a duration or until a given time"),
@@ -425,17 +422,4 @@ def describe_overrides(requested: Mapping[str, Any], stored: Mapping[str, Any]) 
 
 def unmatched_filters(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
     """Return the consumer's filters that overlap none of the stream's `subjects`; [] without subjects."""
-    return [
-        f for f in filter_subjects(config) if subjects and not any(patterns_overlap(f, s) for s in subjects)
-    ]
-
-
-def patterns_overlap(first: str, second: str) -> bool:
-    """Return whether some subject matches both patterns."""
-    a, b = first.split("."), second.split(".")
-    for x, y in zip(a, b, strict=False):
-        if x == ">" or y == ">":
-            return True
-        if x != y and "*" not in (x, y):
-            return False
-    return len(a) == len(b)  # `>` matches at least one more token
+    return [f for f in filter_subjects(config) if subjects and not any(overlaps(f, s) for s in subjects)]

@@ -32,6 +32,7 @@ from natslab.commands.common.flags import (
     multi_flag,
     split_commas,
     switch,
+    templates_flag,
 )
 from natslab.commands.common.protocol_lines import INBOX, format_argument
 from natslab.commands.common.registry import LOST_QUOTES_HINT, NATS, lost_json_quotes, refuse
@@ -222,11 +223,7 @@ def _check_queue_group(group: str) -> None:
     "--send-on", type=click.Choice(["newline", "eof"]), default="eof", show_default=True,
     help="with newline, send each line of the cell body as a separate request",
 )  # fmt: skip
-@switch(
-    "--templates",
-    default=True,
-    help="expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}",
-)
+@templates_flag
 async def request(
     context: Context,
     subject: str,

@@ -28,7 +28,7 @@ from natslab.clients.jsapi import Api
 from natslab.clients.server_features import lacks_field, require_release
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context, new_error_since
-from natslab.commands.common.flags import COUNT, DURATION, flag, switch
+from natslab.commands.common.flags import COUNT, DURATION, flag, switch, templates_flag
 from natslab.commands.common.protocol_lines import INBOX
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Ack, Published
@@ -135,11 +135,7 @@ def _publish_wire(context: Context) -> list[str]:
 )  # fmt: skip
 @flag("--sleep", type=DURATION, help="pause between messages")
 @flag("--jitter", type=DURATION, help="add a random time, up to this long, to each pause")
-@switch(
-    "--templates",
-    default=True,
-    help="expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}",
-)
+@templates_flag
 @switch("--dry-run", help="show how the message would be routed, without delivering it")
 async def publish(
     context: Context,

@@ -6,7 +6,7 @@ import datetime
 from typing import Any
 
 from natslab._util.escaping import one_line
-from natslab._util.times import parse_timestamp
+from natslab._util.times import format_timestamp, parse_timestamp, timestamp_in
 from natslab.clients.subject import check_subject
 from natslab.commands.common.flags import parse_seconds
 from natslab.errors import CommandError
@@ -88,7 +88,7 @@ def _parse_rule(name: str, text: str) -> tuple[str, str]:
                 f"The {flag} value {one_line(text, 60)!r} is not a valid time.",
                 "Use the format 2026-12-31T23:59:59Z.",
             )
-        return f"@at {_format_time(at)}", f"at {text.strip()}"
+        return f"@at {format_timestamp(at)}", f"at {text.strip()}"
     secs = parse_seconds(text)
     if secs is None:
         raise CommandError(
@@ -101,9 +101,7 @@ def _parse_rule(name: str, text: str) -> tuple[str, str]:
                 f"The interval given for {flag} must be at least 1s.", "For example: --schedule-every 1s"
             )
         return f"@every {_go_duration(secs)}", f"every {text.strip()}"
-    return f"@at {_format_time(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=secs))}", (
-        f"after {text.strip()}"
-    )
+    return f"@at {timestamp_in(secs)}", f"after {text.strip()}"
 
 
 def _parse_ttl(text: str) -> str:
@@ -126,11 +124,6 @@ def _parse_time(text: str) -> datetime.datetime | None:
         return at and at.astimezone(datetime.UTC)
     except OSError:  # on Windows, a local time before 1970
         return None
-
-
-def _format_time(at: datetime.datetime) -> str:
-    """Return a UTC datetime in RFC 3339 form, ending in "Z"."""
-    return at.isoformat().replace("+00:00", "Z")
 
 
 def _go_duration(secs: float) -> str:

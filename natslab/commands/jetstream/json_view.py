@@ -10,7 +10,6 @@ from typing import Any
 
 from natslab.commands.jetstream.config_schema import CONSUMER, INT, STREAM, TEXT, FieldType, ListOf, Schema
 
-_LOST: Schema = {"msgs": ListOf("", [], "", INT), "bytes": INT}
 STATE: Schema = {
     "messages": INT,
     "bytes": INT,

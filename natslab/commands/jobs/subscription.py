@@ -16,6 +16,7 @@ from nats.aio.msg import Msg
 from natslab._util.escaping import escape_text, one_line
 from natslab._util.files import load_json, write_atomic
 from natslab._util.generated import may_replace
+from natslab._util.subjects import matches
 from natslab.clients import nats_py
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Message, format_message
@@ -86,7 +87,7 @@ class Subscribed(Handle):
         the job's end at its limit.
         """
         ignored = self._flags["ignore_subject"]
-        if ignored and any(_matches(message.subject, s) for s in ignored):
+        if ignored and any(matches(s, message.subject) for s in ignored):
             return
         if self._flags["ack"] and message.reply.startswith("$JS.ACK.") and self._client is not None:
             await self._client.publish(message.reply, b"")
@@ -178,14 +179,3 @@ def _to_dump(message: Message) -> dict[str, Any]:
         "Header": {k: [v] for k, v in message.headers.items()} or None,
         "Data": base64.b64encode(message.data).decode(),
     }
-
-
-def _matches(subject: str, pattern: str) -> bool:
-    """Return whether `pattern`, which may have `*` and `>` wildcards, matches the subject."""
-    parts, tokens = subject.split("."), pattern.split(".")
-    for i, token in enumerate(tokens):
-        if token == ">":
-            return len(parts) > i
-        if i >= len(parts) or token not in ("*", parts[i]):
-            return False
-    return len(parts) == len(tokens)

@@ -278,7 +278,6 @@ class Servers:
     context: the running command.
     expect: the number of replies to wait for; 0 means one from each lab server that can reply.
     host, cluster, tags: filters on the servers; an empty one matches all.
-    host_is: the server field that `host` is compared with.
     """
 
     def __init__(
@@ -288,11 +287,10 @@ class Servers:
         host: str | None = None,
         cluster: str | None = None,
         tags: Iterable[str] = (),
-        host_is: str = "server_name",
     ) -> None:
         self.context = context
         self.expect = expect or 0
-        filters = {host_is: host, "cluster": cluster, "tags": list(tags)}
+        filters = {"server_name": host, "cluster": cluster, "tags": list(tags)}
         self.filter = {k: v for k, v in filters.items() if v}
 
     async def request(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:

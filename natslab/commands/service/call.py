@@ -9,7 +9,7 @@ import click
 from natslab._util.escaping import one_line
 from natslab._util.text import available_hint
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, flag, switch
+from natslab.commands.common.flags import COUNT, flag, switch, templates_flag
 from natslab.commands.common.results import Reply
 from natslab.commands.core.message import HEADER
 from natslab.commands.core.messaging import request
@@ -35,11 +35,7 @@ from natslab.errors import CommandError
     "--count", type=COUNT, default=1, show_default=True, help="number of requests to send, one after another"
 )
 @flag("--translate", help="pipe each reply through this program before showing it")
-@switch(
-    "--templates",
-    default=True,
-    help="expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}",
-)
+@templates_flag
 @switch("--force-stdin", help="read the payload from the cell body")
 @flag(
     "--send-on", type=click.Choice(["newline", "eof"]), default="eof", show_default=True,

@@ -18,6 +18,7 @@ from natslab.commands.common.flags import (
     Number,
     flag,
     multi_flag,
+    optional_switch,
     split_commas,
     switch,
 )
@@ -34,13 +35,6 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 _LIMIT = Number(-1)
 _DUPLICATE_WINDOW = 120 * 10**9  # the server's default, in nanoseconds
-
-
-def _tristate(name: str, *names: str, help: str) -> Callable[[F], F]:
-    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
-    return click.option(
-        f"{name}/--no-{name.removeprefix('--')}", *names, default=None, help=help, show_default=False
-    )
 
 
 #: Each flag in the order of the CLI's help, with letters for the commands that accept it: a(dd and copy),
@@ -64,7 +58,7 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("ae", multi_flag("--tag", help="place the stream on servers with this tag")),
     ("ae", multi_flag("--tags", hidden=True, help="the same as --tag")),
     ("ae", flag("--cluster", help="place the stream in this cluster")),
-    ("ae", _tristate("--ack", help="acknowledge published messages")),
+    ("ae", optional_switch("--ack", help="acknowledge published messages")),
     (
         "ae",
         flag(
@@ -83,7 +77,9 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ),
     (
         "ae",
-        _tristate("--discard-per-subject", help="reject new messages when the per-subject limit is reached"),
+        optional_switch(
+            "--discard-per-subject", help="reject new messages when the per-subject limit is reached"
+        ),
     ),
     ("a", flag("--first-sequence", type=NUMBER, help="sequence number of the first message")),
     ("ae", flag("--max-age", type=NANOS, help="remove messages older than this")),
@@ -99,16 +95,19 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("ae", flag("--mirror", help="mirror this stream")),
     ("e", switch("--no-mirror", help="stop mirroring")),
     ("ae", multi_flag("--source", "origins", help="also copy messages from this stream")),
-    ("ae", _tristate("--allow-batch", help="allow atomic batch publishing")),
-    ("ae", _tristate("--allow-fast", help="allow fast batch publishing")),
-    ("ae", _tristate("--allow-counter", help="use the stream for counters")),
-    ("ae", _tristate("--allow-rollup", help="allow rollup messages, which replace all earlier messages")),
-    ("ae", _tristate("--deny-delete", help="prevent individual messages from being deleted")),
-    ("ae", _tristate("--deny-purge", help="prevent the stream from being purged")),
-    ("ae", _tristate("--allow-direct", help="allow direct gets, which any replica can serve")),
-    ("ae", _tristate("--allow-mirror-direct", help="allow a mirror to serve direct gets")),
-    ("ae", _tristate("--allow-msg-ttl", help="allow messages to set their own TTL")),
-    ("ae", _tristate("--allow-schedules", help="allow messages to be scheduled for later")),
+    ("ae", optional_switch("--allow-batch", help="allow atomic batch publishing")),
+    ("ae", optional_switch("--allow-fast", help="allow fast batch publishing")),
+    ("ae", optional_switch("--allow-counter", help="use the stream for counters")),
+    (
+        "ae",
+        optional_switch("--allow-rollup", help="allow rollup messages, which replace all earlier messages"),
+    ),
+    ("ae", optional_switch("--deny-delete", help="prevent individual messages from being deleted")),
+    ("ae", optional_switch("--deny-purge", help="prevent the stream from being purged")),
+    ("ae", optional_switch("--allow-direct", help="allow direct gets, which any replica can serve")),
+    ("ae", optional_switch("--allow-mirror-direct", help="allow a mirror to serve direct gets")),
+    ("ae", optional_switch("--allow-msg-ttl", help="allow messages to set their own TTL")),
+    ("ae", optional_switch("--allow-schedules", help="allow messages to be scheduled for later")),
     (
         "ae",
         flag(
@@ -123,7 +122,7 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("ae", multi_flag("--metadata", help="metadata entry, as key:value")),
     ("ae", flag("--republish-source", help="republish messages that match this subject")),
     ("ae", flag("--republish-destination", help="subject to republish messages to")),
-    ("ae", _tristate("--republish-headers", help="republish only the headers, without the payload")),
+    ("ae", optional_switch("--republish-headers", help="republish only the headers, without the payload")),
     ("e", switch("--no-republish", help="stop republishing")),
     (
         "a",

@@ -23,6 +23,7 @@ from natslab._util.escaping import one_line
 from natslab._util.subjects import covers
 from natslab._util.text import format_ns, format_size
 from natslab._util.times import unix_time
+from natslab.clients.direct_get import fetch_subject_counts
 from natslab.clients.jsapi import Api
 from natslab.clients.server_features import is_older
 from natslab.commands.common.results import cli_count
@@ -68,19 +69,6 @@ async def _unless_unavailable(prediction: Awaitable[list[Loss]]) -> list[Loss]:
             return await prediction
     except (ClientError, Timeout):
         return [Loss("messages (the reports that would rule this out could not be read)", False)]
-
-
-async def fetch_subject_counts(api: Api, stream: str, filter: str) -> dict[str, int]:
-    """Return the number of messages per subject that matches `filter`, fetched in pages of 100,000."""
-    counts: dict[str, int] = {}
-    while True:
-        response = await api.call(
-            f"STREAM.INFO.{stream}", {"subjects_filter": filter or ">", "offset": len(counts)}
-        )
-        page = response["state"].get("subjects") or {}
-        counts |= page
-        if not page or len(counts) >= response.get("total", 0):
-            return counts
 
 
 async def predict_stream_losses(api: Api, before: Config, wanted: Config, horizon: float = 0) -> list[Loss]:

@@ -10,6 +10,7 @@ import click
 
 from natslab._util.escaping import json_text, one_line
 from natslab._util.text import command, format_count, format_size, join_names, quoted
+from natslab.clients.direct_get import fetch_subject_counts
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
@@ -57,7 +58,6 @@ from natslab.commands.stream.config_flags import (
 from natslab.commands.stream.loss import (
     check_losses,
     describe_origin_losses,
-    fetch_subject_counts,
     predict_stream_losses,
     warn_of_losses,
 )
@@ -90,9 +90,7 @@ class Request(Result):
 
     def text(self) -> str:
         """Return a dry-run notice, the request's subject and its body as JSON."""
-        return (
-            f"Nothing was done (dry run). The request would be:\n\n{self.subject}\n{_format_json(self.body)}"
-        )
+        return f"Nothing was done (dry run). The request would be:\n\n{self.subject}\n{json_text(self.body)}"
 
     def json(self) -> Any:
         """Return a dict with the request's "subject" and its body under "request"."""
@@ -102,11 +100,6 @@ class Request(Result):
 def stream_argument(context: Context) -> str:
     """Return the command's stream argument, or a placeholder, for `--explain`."""
     return format_argument(context, "stream")
-
-
-def _format_json(body: Mapping[str, Any]) -> str:
-    """Return the request body as indented JSON text."""
-    return json_text(body)
 
 
 async def fetch_stream_info(api: Api, name: str | None, all: bool = False, **options: Any) -> StreamInfo:
@@ -176,7 +169,7 @@ async def add(
     if validate:
         return Text(f"The configuration of stream {name} can be read", valid=True, config=config)
     if output is not None:
-        write(output, _format_json(config) + "\n")
+        write(output, json_text(config) + "\n")
         return Text(f"The configuration of stream {name} was written to {output}", file=str(output))
     if dry_run:
         return Request(f"$JS.API.STREAM.CREATE.{name}", config)

@@ -14,6 +14,7 @@ import click
 from natslab._util.escaping import one_line
 from natslab._util.text import format_count, format_size
 from natslab._util.times import unix_time
+from natslab.clients.direct_get import fetch_subject_counts
 from natslab.clients.jsapi import Api
 from natslab.clients.reports import Asset, ClusterInfo, StreamInfo, decode
 from natslab.clients.subject import check_subject
@@ -25,7 +26,6 @@ from natslab.commands.common.report import text_bar
 from natslab.commands.common.results import Result, format_table
 from natslab.commands.jetstream.info import STREAM_INFO, DetailedListing, Info, Listing, Names, Pairs
 from natslab.commands.jetstream.names import hidden_streams_note, is_internal
-from natslab.commands.stream.loss import fetch_subject_counts
 from natslab.commands.stream.manage import (
     ALL,
     STREAM,

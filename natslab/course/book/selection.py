@@ -50,7 +50,6 @@ class Selection:
     """
 
     def __init__(self, cells: list[dict[str, Any]]) -> None:
-        self._cells = cells
         roles = {
             i: role
             for i, cell in enumerate(cells)

@@ -147,16 +147,6 @@ def _insert_recall(cells: list[dict[str, Any]]) -> None:
         cells.insert(first + 1, cell)
 
 
-def without_solution(source: str) -> str:
-    """Return the code with a gap in place of each solution. Raises CommandError for unpaired marks."""
-    return marks.without_regions(source)
-
-
-def solution_in(source: str) -> str:
-    """Return the lines between the solution marks; "" if there are none."""
-    return marks.solution_lines(source)
-
-
 def find_prediction(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
     """Return the question body, answer body and `--band` of the prediction `name`; each "" if missing."""
     question = answer = band = ""
@@ -180,7 +170,7 @@ def find_solution(notebook: dict[str, Any], task: str) -> str:
             if match and match[1] == "check" and match[2] == task:
                 return solution
             if marks.is_solution(cell):
-                solution = source if marks.is_whole_solution(cell) else solution_in(source)
+                solution = source if marks.is_whole_solution(cell) else marks.solution_lines(source)
     return ""
 
 

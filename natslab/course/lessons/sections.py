@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from natslab.course.lessons import what_if
-from natslab.course.lessons.editions import CHECK, label_of, source_of, tags_of, without_solution
+from natslab.course.lessons.editions import CHECK, label_of, source_of, tags_of
+from natslab.course.lessons.marks import without_regions
 
 SKIPPABLE = "skippable"  # the tag of a heading's cell; with several headings it applies to the last
 CUTS_KEY = "cuts"  # in the metadata `natslab` of a copy made for a plan: the titles of the sections it lacks
@@ -168,7 +169,7 @@ def _without_added_lines(cell: dict[str, Any]) -> str:
 
 def _cell_seconds(cell: dict[str, Any]) -> float:
     """Return the estimated seconds that a learner needs for a code cell, including its run and output."""
-    source = without_solution(source_of(cell)).strip()
+    source = without_regions(source_of(cell)).strip()
     if source.startswith("%%natslab predict"):
         work = PREDICTION_TIME + WORD_TIME * _count_words(source)
     elif source.startswith("%%natslab check"):

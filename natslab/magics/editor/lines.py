@@ -19,6 +19,7 @@ from natslab.commands.common import registry
 from natslab.commands.common.registry import Group, Verb
 from natslab.commands.common.shell_words import proves_claim
 from natslab.commands.completion import complete as candidates
+from natslab.commands.completion import find_option
 from natslab.errors import CommandError, NatslabError
 from natslab.magics.editor.complete import split_magic
 
@@ -168,7 +169,7 @@ def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
         for word, first, last in word_spans(text):
             at_cursor = start + first <= index < start + last
             if word.startswith("-") and word != "-":
-                option = _find_option([command, *reversed(path)], word.partition("=")[0])
+                option = find_option(command, path, word.partition("=")[0])
                 if at_cursor:
                     return None if option is None else _flag_help(row, option, start + first, start + last)
             elif isinstance(command, Group):
@@ -188,15 +189,6 @@ def root_group(magic: str) -> Group:
     """Return the root command group of a magic, with all commands loaded."""
     load_all()
     return registry.ROOTS[magic]
-
-
-def _find_option(commands: list[Group | Verb], flag: str) -> click.Option | None:
-    """Return the first option `flag` among these commands; None if it is unknown."""
-    for command in commands:
-        for param in command.params:
-            if isinstance(param, click.Option) and flag in (*param.opts, *param.secondary_opts):
-                return param
-    return None
 
 
 def _flag_help(row: str, option: click.Option, start: int, end: int) -> dict[str, Any]:

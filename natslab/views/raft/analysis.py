@@ -114,11 +114,6 @@ def _is_link_open(state: State, a: str, b: str) -> bool:
     return link is None or link.state in ("open", "delayed")
 
 
-def reference_member(state: State, group: Group) -> Member | None:
-    """Return the member whose log is authoritative (the newest term's leader), or None."""
-    return leader_of(state, group)
-
-
 def stale_leaders(state: State, group: Group) -> list[Member]:
     """Return the running members that still claim to lead in an outdated term."""
     newest = max([group.term, *(e.term for e in group.elections if e.won)], default=0)
@@ -131,7 +126,7 @@ def entry_status(state: State, group: Group, member: Member, index: int) -> str:
         return "committed"
     if index > member.log.last:
         return "missing"
-    leader = reference_member(state, group)
+    leader = leader_of(state, group)
     if leader is None or leader is member or index <= member.log.agrees(leader.log):
         return "stored"
     # Past the end of the leader's log nothing conflicts yet, but an old leader's entries will be dropped.
@@ -147,7 +142,7 @@ def uncommitted_range(group: Group, member: Member) -> tuple[int, int]:
 def divergent_range(state: State, group: Group, member: Member) -> tuple[int, int]:
     """Return the first and last index that a member will drop for the leader's entries, or (0, 0)."""
     first, last = uncommitted_range(group, member)
-    leader = reference_member(state, group)
+    leader = leader_of(state, group)
     if not first or leader is None or leader is member:
         return 0, 0
     first = max(first, member.log.agrees(leader.log) + 1)  # a busy group has hundreds of uncommitted entries
@@ -169,7 +164,7 @@ def uncommitted_entries(state: State, group: Group) -> list[Entry]:
 
 def follower_lags(state: State, group: Group) -> dict[str, int]:
     """Map each lagging follower's name to how many of the leader's entries it lacks; {} if no leader."""
-    leader = reference_member(state, group)
+    leader = leader_of(state, group)
     if leader is None:
         return {}
     logs = {p: group.members[p].log if p in group.members else Log() for p in group.peers}

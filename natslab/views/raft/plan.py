@@ -12,7 +12,7 @@ from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.views.raft import analysis
-from natslab.views.raft.state import Entry, Group, State, is_up
+from natslab.views.raft.state import Entry, Group, State, is_up, leader_of
 
 RADIUS = 146.0
 LEFT, NAMES, GRID, END = 24.0, 456.0, 504.0, 876.0  # x of the ring, row names, first column, right edge
@@ -207,7 +207,7 @@ def _required_indexes(state: State, group: Group, top: int) -> set[int]:
     The set may include 0.
     """
     indexes = {top, top - 1}
-    leader = analysis.reference_member(state, group)
+    leader = leader_of(state, group)
     for member in group.members.values():
         if not member.log.last:
             continue
@@ -256,7 +256,7 @@ def build_lanes(state: State, group: Group, columns: list[Column]) -> list[tuple
     Each leader whose entries conflict with the main lane gets its own. A lone main lane has the server "".
     """
     shown = {c.a for c in columns if c.a == c.b}
-    leader = analysis.reference_member(state, group)
+    leader = leader_of(state, group)
     main: list[Entry] = []
     conflicting: dict[str, list[Entry]] = {}
     for entry in sorted(group.entries.values(), key=lambda e: (e.index, -e.term)):

@@ -11,6 +11,7 @@ import pytest
 from natslab.commands import parse
 from natslab.course.challenges.grader import check_challenge
 from natslab.course.lessons import editions, progress
+from natslab.course.lessons.marks import without_regions
 from tests.kit.capstones import CHALLENGES, DATA, Solution, read_capstone, read_reference, solutions_of
 
 pytestmark = pytest.mark.timeout(900)
@@ -68,7 +69,7 @@ def test_notebook_has_the_brief_the_starter_and_the_stages(challenge):
     assert (challenge.folder / "README.md").read_text(encoding="utf-8").strip() in text
     name, reference = read_reference(challenge)
     starter = challenge.folder / "starter" / next(iter(challenge.starters)) / name
-    assert starter.read_text(encoding="utf-8") == editions.without_solution(reference)
+    assert starter.read_text(encoding="utf-8") == without_regions(reference)
     stages = [exercise.id for exercise in editions.find_exercises(notebook)]
     assert stages == [stage.name for stage in challenge.stages] and 3 <= len(stages) <= 5
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from natslab.course.lessons import editions, lessons, predictions
+from natslab.course.lessons.marks import solution_lines, without_regions
 from natslab.course.lessons.notebook_file import title_of
 from natslab.course.lessons.sections import sections
 from natslab.errors import CommandError
@@ -25,14 +26,14 @@ def notebook(*sources: str) -> dict[str, Any]:
 
 
 def test_solution_is_replaced_by_a_placeholder() -> None:
-    assert editions.without_solution(SOLVED) == "x = 1\n    # your code here\ny = 2"
-    assert editions.solution_in(SOLVED).strip() == "%nats pub a b"
+    assert without_regions(SOLVED) == "x = 1\n    # your code here\ny = 2"
+    assert solution_lines(SOLVED).strip() == "%nats pub a b"
 
 
 @pytest.mark.parametrize("mark", [editions.BEGIN, editions.END])
 def test_unpaired_solution_marker_is_refused(mark: str) -> None:
     with pytest.raises(CommandError, match="without"):
-        editions.without_solution(f"a\n{mark}\nb")
+        without_regions(f"a\n{mark}\nb")
 
 
 def test_learners_edition_drops_author_cells_and_outputs() -> None:
