@@ -125,7 +125,7 @@ def test_inferred_entries_are_committed_whichever_replica_reports_first(order):
     rig.wait(6)
     for name in order:
         rig.report(name, pindex=10, last=10, committed=9)
-    assert [entry.index for entry in uncommitted_entries(rig.state, rig.group)] == [10]
+    assert [entry.index for entry in uncommitted_entries(rig.group)] == [10]
 
 
 def test_a_reported_log_replaces_entries_that_were_never_committed():

@@ -96,7 +96,7 @@ def test_quorum_is_lost_and_regained(three: Trio) -> None:
     three.lab.server(second).freeze()
     assert not three.publish(leader, timeout=1.0)
     assert not any(side.has_quorum for side in analysis.find_partitions(three.state, three.group))
-    three.until(lambda: len(analysis.uncommitted_entries(three.state, three.group)) == 1)
+    three.until(lambda: len(analysis.uncommitted_entries(three.group)) == 1)
     three.until(lambda: any(line.what == "timeout" for line in three.group.story))
     check(raft, three.state)
     three.until(lambda: three.group.lost, 40)

@@ -97,7 +97,7 @@ class Lanes:
             marks.append(rect(f"{key}/ground", 12, y - 4, width, low - y + 4, "fill ground"))
             y += 10
             if consumer is self.plan.lanes[0]:
-                marks += margin.draw_heading(self.state, self.plan.lanes, margin.LEFT, y)
+                marks += margin.draw_heading(self.plan.lanes, margin.LEFT, y)
                 y += margin.LINE + 6
             marks += margin.draw_below(self.state, consumer, y, expanded=consumer is self.plan.expanded)
         return marks
@@ -282,9 +282,7 @@ class Lanes:
         pen = Pen("more")
         pen.label("words", 24, y, f"{format_int(len(self.plan.more))} more", "t12 ink3")
         pen.add(margin.draw_row("more/pending", y, "ack pending", format_int(pending)))
-        return pen.group(
-            f"{format_overflow(self.state, self.plan)}. These consumers are counted but not drawn."
-        )
+        return pen.group(f"{format_overflow(self.plan)}. These consumers are counted but not drawn.")
 
     def draw_lane(self, consumer: Consumer) -> list[Mark]:
         """Return the marks of a consumer's lane: heading, labels, cells and, in a wide scene, counters.

@@ -16,7 +16,7 @@ COUNTER_WIDTH, PER_ROW, LEFT = END - MARGIN, 3, 24.0  # PER_ROW counters fit sid
 PITCH = 152.0  # from one counter to the next in such a row
 
 
-def draw_heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
+def draw_heading(consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
     """Return the marks of the "server says" heading, with the time of the consumers' latest report."""
     at = max((c.reported_at for c in consumers), default=-1.0)
     pen = Pen()

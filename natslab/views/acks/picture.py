@@ -51,10 +51,10 @@ def draw(state: State) -> Scene:
     content, lines = lanes.draw(), lanes.draw_boundaries()
     layers = [*content, *lines] if plan.how == "mosaic" else [*lines, *content]
     beside = plan.width == WIDTH
-    counters = margin.draw_heading(state, consumers) if beside else lanes.draw_counters()
+    counters = margin.draw_heading(consumers) if beside else lanes.draw_counters()
     marks = [lanes.draw_settled_area(), *lanes.draw_axis(), *layers, *counters]
     bottom = lanes.bottom
-    omitted = describe_omissions(state, plan)
+    omitted = describe_omissions(plan)
     card = build_card(state, plan.width, bottom + 24)
     if card is not None:
         key = f"msg/{card.consumer.stream}/{card.seq}@{card.consumer.name}"
@@ -85,7 +85,7 @@ def _draw_idle_stream(state: State, name: str, y: float) -> Mark:
     return pen.group(f"{text}.")
 
 
-def describe_omissions(state: State, plan: Plan) -> str:
+def describe_omissions(plan: Plan) -> str:
     """Return the footnote on omitted or merged sequences and reconstructed consumers; "" if none."""
     parts = []
     if plan.before:

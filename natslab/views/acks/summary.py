@@ -431,7 +431,7 @@ def table(state: State) -> Table:
                 )
                 keys.append(f"msg/{consumer.stream}/{cell.seq}@{consumer.name}")
         if plan.more:
-            rows.append([f"{len(plan.more)} more", "", format_overflow(state, plan), "", "", ""])
+            rows.append([f"{len(plan.more)} more", "", format_overflow(plan), "", "", ""])
             keys.append("more")
     for stream in other_streams(state, plan.stream.name) if plan is not None else idle_streams(state):
         held = pluralize(state.streams[stream].messages, "message")
@@ -440,7 +440,7 @@ def table(state: State) -> Table:
     return Table(columns, rows, keys)
 
 
-def format_overflow(state: State, plan: Plan) -> str:
+def format_overflow(plan: Plan) -> str:
     """Return a summary of the consumers that are not drawn, e.g. "3 more consumers: 7 ack pending"."""
     pending = sum(c.pending for c in plan.more)
     return f"{pluralize(len(plan.more), 'more consumer')}: {format_int(pending)} ack pending"

@@ -35,7 +35,7 @@ def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> s
     return ""
 
 
-def draw_belt(state: State, options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
+def draw_belt(options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
     """Yield a stream's dots, with the oldest on the left."""
     channel, y = row.channel, row.box.y + row.box.port
     if row.newer:

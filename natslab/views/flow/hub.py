@@ -156,7 +156,7 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
         pen.label("aside", left + taken, box.y + 20, row.aside, "t11 ink2", max_width=room - taken)
     yield pen.group(f"The {kind} {short_name(channel.label, 80)}: {count}.", opens=[view, channel.label])
     if stream and row.has_belt:
-        yield from draw_belt(state, plan.options, row, stream)
+        yield from draw_belt(plan.options, row, stream)
     yield from draw_consumers(state, plan.options, row)
 
 

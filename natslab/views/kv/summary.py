@@ -97,7 +97,7 @@ def _headline(bucket: Bucket) -> str:
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)
     if attempt is not None and not attempt.ok and _is_latest(attempt, key):
-        return _describe_refusal(bucket, attempt)
+        return _describe_refusal(attempt)
     if key is None or not key.entries:
         if bucket.messages:
             keys = pluralize(bucket.reported_keys, "key")
@@ -163,7 +163,7 @@ def _is_latest(attempt: Try, key: Key | None) -> bool:
     return key is None or not key.entries or attempt.t >= key.entries[-1].t
 
 
-def _describe_refusal(bucket: Bucket, attempt: Try) -> str:
+def _describe_refusal(attempt: Try) -> str:
     """Return the headline for a refused write: a wrong revision, an existing key or another error."""
     key_name = short_name(attempt.key)
     if attempt.code != 10071:
@@ -216,7 +216,7 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
     active, hidden = visible_watchers(state, bucket)
     active = [w for w in (*active, *hidden) if w.gone == math.inf]
     if len(active) == 1:
-        yield f"{watcher_name(active[0])} is watching{_progress_clause(bucket, active[0])}."
+        yield f"{watcher_name(active[0])} is watching{_progress_clause(active[0])}."
     elif active:
         lagging = [w for w in active if is_behind(bucket, w)]
         status = f"{pluralize(len(lagging), 'is', 'are')} behind" if lagging else "all are up to date"
@@ -228,7 +228,7 @@ def is_behind(bucket: Bucket, watcher: Watcher) -> bool:
     return not watcher.pattern and watcher.rev < bucket.rev
 
 
-def _progress_clause(bucket: Bucket, watcher: Watcher) -> str:
+def _progress_clause(watcher: Watcher) -> str:
     """Return a sentence ending about the last revision that a watcher received, or that it got none."""
     if not watcher.rev:
         return " and no delivery to it has been observed"

@@ -133,7 +133,7 @@ def entry_status(state: State, group: Group, member: Member, index: int) -> str:
     return "divergent" if index <= leader.log.last or member.log.term(index) < leader.term else "stored"
 
 
-def uncommitted_range(group: Group, member: Member) -> tuple[int, int]:
+def uncommitted_range(member: Member) -> tuple[int, int]:
     """Return the first and last index that a member has but does not know to be committed, or (0, 0)."""
     first = max(member.commit, 0) + 1
     return (first, member.log.last) if first <= member.log.last else (0, 0)
@@ -141,7 +141,7 @@ def uncommitted_range(group: Group, member: Member) -> tuple[int, int]:
 
 def divergent_range(state: State, group: Group, member: Member) -> tuple[int, int]:
     """Return the first and last index that a member will drop for the leader's entries, or (0, 0)."""
-    first, last = uncommitted_range(group, member)
+    first, last = uncommitted_range(member)
     leader = leader_of(state, group)
     if not first or leader is None or leader is member:
         return 0, 0
@@ -156,7 +156,7 @@ def find_holders(group: Group, index: int, term: int) -> list[str]:
     return [p for p in group.peers if p in group.members and group.members[p].log.term(index) == term]
 
 
-def uncommitted_entries(state: State, group: Group) -> list[Entry]:
+def uncommitted_entries(group: Group) -> list[Entry]:
     """Return the entries that are in some log but not known to be committed, sorted by index."""
     pending = [e for e in group.entries.values() if e.done < 0 and find_holders(group, e.index, e.term)]
     return sorted(pending, key=lambda e: (e.index, e.term))

@@ -106,7 +106,7 @@ def _handle_leader(state: State, event: Leader) -> None:
         return
     group.active = event.t
     if event.leader:
-        set_leader(state, group, event, event.leader, event.term)
+        set_leader(group, event, event.leader, event.term)
 
 
 def _handle_quorum(state: State, event: Quorum) -> None:
@@ -183,7 +183,7 @@ def _handle_link(state: State, event: Link) -> None:
         for group in _groups_using_link(state, event):
             for direction in (f"{event.a}>{event.b}", f"{event.b}>{event.a}"):
                 group.gone.pop(direction, None)
-            story.note_link_change(state, group, event, f"wire {event.state}", key)
+            story.note_link_change(group, event, f"wire {event.state}", key)
     wire.delay, wire.connected = event.delay, event.connected
     wire.was_connected = wire.was_connected or event.connected
 

@@ -214,7 +214,7 @@ def _required_indexes(state: State, group: Group, top: int) -> set[int]:
         first, last = analysis.divergent_range(state, group, member)
         if first:
             indexes |= {first - 1, first, last}
-        first, last = analysis.uncommitted_range(group, member)
+        first, last = analysis.uncommitted_range(member)
         if first and (leader is None or member is leader):
             indexes |= {first, last}
         if is_up(state, member.name) and member.log.last < top:
@@ -278,7 +278,7 @@ def visible_uncommitted(state: State, group: Group) -> list[Entry]:
     """Return the uncommitted entries that are drawn in a publish lane."""
     lanes = build_lanes(state, group, choose_columns(state, group))
     drawn = {(e.index, e.term) for _, lane in lanes for e in lane}
-    return [e for e in analysis.uncommitted_entries(state, group) if (e.index, e.term) in drawn]
+    return [e for e in analysis.uncommitted_entries(group) if (e.index, e.term) in drawn]
 
 
 def format_index(index: int, i: int) -> str:

@@ -51,7 +51,7 @@ def apply_message(state: State, group: Group, event: Raft) -> None:
     if _is_blocked(state, event):
         _count_lost(group, event)
     if event.what == "vote":
-        _handle_vote_request(state, group, event, sender, arrival)
+        _handle_vote_request(group, event, sender, arrival)
     elif event.what == "voted":
         _handle_vote_reply(group, event, sender, receiver, arrival)
     elif event.what in ("append", "catchup"):
@@ -129,7 +129,7 @@ def find_election(group: Group, term: int, name: str) -> Election | None:
     return next((e for e in reversed(group.elections) if (e.term, e.candidate) == (term, name)), None)
 
 
-def ensure_election(state: State, group: Group, event: Event, name: str, term: int) -> Election:
+def ensure_election(group: Group, event: Event, name: str, term: int) -> Election:
     """Return the election of candidate `name` for `term`.
 
     If it is new, append it to the group (which keeps MAX_ELECTIONS), add `name` as a member if needed, close
@@ -163,7 +163,7 @@ def close_election(election: Election, event: Event) -> None:
         election.is_over, election.end = True, event.n
 
 
-def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member, arrival: float) -> None:
+def _handle_vote_request(group: Group, event: Raft, sender: Member, arrival: float) -> None:
     """Make the sender a candidate, set its last log entry and record its vote request in its election.
 
     A new election is created, with a story line. A request from before the sender's term is ignored.
@@ -172,7 +172,7 @@ def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member
         return
     sender.role, sender.term, sender.voted = "candidate", event.term, sender.name
     _set_last_entry(sender, event.index, event.last_term, event.t)
-    election = ensure_election(state, group, event, sender.name, event.term)
+    election = ensure_election(group, event, sender.name, event.term)
     answer = election.answers.setdefault(event.b, Answer())
     answer.requested_at, answer.lost, answer.rpc = arrival, arrival < 0, event.rpc
 
@@ -226,7 +226,7 @@ def _refusal_reason(voter: Member, nominee: Member, election: Election) -> str:
     return "its own log is more up to date" if voter_last > nominee_last and nominee_last[1] else ""
 
 
-def set_leader(state: State, group: Group, event: Event, name: str, term: int) -> None:
+def set_leader(group: Group, event: Event, name: str, term: int) -> None:
     """Record that server `name` leads in `term` (0 if unknown), adding it as a member if needed.
 
     A new leader or term clears the followers' acks, closes the elections up to that term, marks its own as
@@ -279,7 +279,7 @@ def _handle_append(
     handed = 0 <= event.t - group.transferred_at < MIN_TIMEOUT and event.term == group.term
     if event.what == "append" and event.term >= sender.term and not handed:
         if sender.role != "leader" or event.term > sender.term or not group.leader:
-            set_leader(state, group, event, sender.name, event.term)
+            set_leader(group, event, sender.name, event.term)
         sender.role, sender.term, sender.last_append_at = "leader", event.term, -1.0
     sender.commit = max(sender.commit, event.commit)
     if event.what == "append":

@@ -96,10 +96,10 @@ def apply_raft_report(state: State, event: Snap) -> None:
         if term > reporter.term:
             reporter.voted = ""
         reporter.voted = str(data.get("voted_for") or reporter.voted)
-        _apply_role(state, group, event, role, term)
+        _apply_role(group, event, role, term)
         leader = str(data.get("leader") or "")
         if leader and leader != name and term >= group.term and leader in group.peers and not group.leader:
-            set_leader(state, group, event, leader, term)
+            set_leader(group, event, leader, term)
     old_last = reporter.log.last
     _apply_log(group, event)
     if role == "leader" and 0 < old_last < reporter.log.last and int(data.get("pterm") or 0) == term:
@@ -112,19 +112,19 @@ def apply_raft_report(state: State, event: Snap) -> None:
                 )
 
 
-def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -> None:
+def _apply_role(group: Group, event: Snap, role: str, term: int) -> None:
     """Apply the role and term that a server reports: set the leader, or open or close its election.
 
     A new leader, a new election and a deposed leader get story lines.
     """
     reporter = group.members[event.place]
     if role == "leader":
-        set_leader(state, group, event, reporter.name, term)
+        set_leader(group, event, reporter.name, term)
     elif role == "candidate":
         if term > group.term or reporter.role == "candidate":
             reporter.role = "candidate"
             reporter.term = term
-            ensure_election(state, group, event, reporter.name, term)
+            ensure_election(group, event, reporter.name, term)
     elif role == "follower":
         if reporter.role == "leader" and term > reporter.term:
             story.add_line(

@@ -63,7 +63,7 @@ def merge_line(group: Group, event: Event, kind: str, args: Sequence[str], text:
         _set_stop(group, last)
 
 
-def note_link_change(state: State, group: Group, event: Event, kind: str, pair: str) -> None:
+def note_link_change(group: Group, event: Event, kind: str, pair: str) -> None:
     """Add a story line for a link that was cut, held, delayed or healed; merge simultaneous changes."""
     last = previous_line(group, event, kind)
     pairs = [pair]

@@ -207,7 +207,7 @@ def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | No
         if claimants
         else "No entries can be committed, and no leader can be elected"
     )
-    pending = len(analysis.uncommitted_entries(state, group))
+    pending = len(analysis.uncommitted_entries(group))
     waits = f"; {pluralize(pending, 'entry is', 'entries are')} waiting." if pending else "."
     return f"There is no quorum: {need}, but {reached}.", note + waits
 
@@ -252,7 +252,7 @@ def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summar
     reachable = reachable_peers(state, group, leader.name)
     if len(reachable) >= group.quorum:
         return None
-    first, last = analysis.uncommitted_range(group, leader)
+    first, last = analysis.uncommitted_range(leader)
     sentence = (
         f"{leader.name} claims to be the leader but cannot commit: it reaches only {len(reachable)} of "
         f"{len(group.peers)} replicas."
@@ -341,7 +341,7 @@ def _describe_healthy(state: State, group: Group) -> Summary:
         if spare
         else f"A quorum is {group.quorum} of {total} replicas, so none can fail."
     )
-    first, last = analysis.uncommitted_range(group, leader)
+    first, last = analysis.uncommitted_range(leader)
     if first:
         pending = f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')}"
         return (
@@ -445,7 +445,7 @@ def table(state: State) -> Table:
     for name in group.peers:
         member = group.members.get(name) or Member(name=name)
         first, end = analysis.divergent_range(state, group, member)
-        first, end = (first, end) if first else analysis.uncommitted_range(group, member)
+        first, end = (first, end) if first else analysis.uncommitted_range(member)
         reachable = reachable_peers(state, group, name)
         matched = match_index(group, name, state.now)
         rows.append([

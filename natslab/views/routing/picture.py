@@ -86,7 +86,7 @@ def draw(state: State) -> Scene:
         "edge hair base-floor" if up else "edge ink3 base-floor dash",
     )
     box = rect("srv/box", plan.at.box, TOP, width, bottom - TOP, classes, 12)
-    heads = _draw_headings(state, shown, plan, pubs)
+    heads = _draw_headings(state, shown, plan)
     rules = shown_rules(state, shown.message)
     switches, bottom = draw_mappings(state, rules, bottom)
     strip, height = draw_strip(state, shown, bottom, plan.at.right)
@@ -128,7 +128,7 @@ def _box_title(state: State, shown: Shown) -> str:
     return f"entered at {server}" if server else pluralize(len(state.servers), "server")
 
 
-def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
+def _draw_headings(state: State, shown: Shown, plan: Plan) -> list[Mark]:
     """Return the marks of the column headings, and of the field with the message's subject above the tree.
 
     A label also counts the internal subscriptions that are not drawn, if there are any.

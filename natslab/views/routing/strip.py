@@ -27,7 +27,7 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
         if shown.burst is None:
             text = "appears here with the first message"
         else:
-            name, text = "Not traced", _describe_burst(state, shown, right - 136)
+            name, text = "Not traced", _describe_burst(shown, right - 136)
         runs = join_runs([(name, "t12 w5")], [(text, "t12 ink3")])
         return [label("trace/title", 24, y, runs)], bottom + 106
     differs = [sanitize_text(v.sub.client) for v in shown.differs]
@@ -120,7 +120,7 @@ def _draw_bracket(
     pen.label("deliveries", x, y - 34, text, "t11 ink3 middle")
 
 
-def _describe_burst(state: State, shown: Shown, max_width: float) -> str:
+def _describe_burst(shown: Shown, max_width: float) -> str:
     """Return a one-line summary of who published and received the shown burst, about `max_width` long."""
     burst = shown.burst
     assert burst is not None

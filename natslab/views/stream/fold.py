@@ -120,7 +120,7 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
     if event.count > 1:
         _store_batch(stream, event)
     else:
-        _store_one(state, stream, event)
+        _store_one(stream, event)
     _compact_slots(state, stream)
 
 
@@ -164,7 +164,7 @@ def _record_answer(stream: Stream, event: Store) -> None:
         del stream.answers[next(iter(stream.answers))]
 
 
-def _store_one(state: State, stream: Stream, event: Store) -> None:
+def _store_one(stream: Stream, event: Store) -> None:
     """Add a Slot for a newly stored message, or refine its existing one.
 
     A new one updates the stream's last sequence and subject counts. A message that is already removed or

@@ -308,7 +308,7 @@ def link_curve(plan: Plan, wire: Wire) -> Curve | Elbow | None:
     if a is None or b is None or box_a is None or box_b is None:
         return None
     if box_a.row != box_b.row:
-        return _build_elbow(plan, box_a, box_b, a, b)
+        return _build_elbow(box_a, box_b, a, b)
     flip = a[0] > b[0]
     if flip:
         a, b = b, a
@@ -326,7 +326,7 @@ def link_curve(plan: Plan, wire: Wire) -> Curve | Elbow | None:
     return Curve(*reversed(curve.points)) if flip else curve
 
 
-def _build_elbow(plan: Plan, box_a: Box, box_b: Box, a: Point, b: Point) -> Elbow:
+def _build_elbow(box_a: Box, box_b: Box, a: Point, b: Point) -> Elbow:
     """Return the elbow from a leafnode in a lower row to the bottom of its hub's panel."""
     upper, lower = (box_a, box_b) if box_a.row < box_b.row else (box_b, box_a)
     up, low = (a, b) if upper is box_a else (b, a)
