@@ -148,6 +148,7 @@ oldest:
 	  grep -vixFf tests/colab-packages.txt | grep -vE '^(pygments|tornado|nats-py)=' > $(VENV)-oldest/constraints.txt
 	$(MAKE) unit VENV=$(VENV)-oldest CONSTRAINTS=$(VENV)-oldest/constraints.txt
 
+nbval lessons: export PYTHONPATH = $(CURDIR)/tests/plugins/kernel_site
 nbval: $(STAMP)
 	$(BIN)/pytest --nbval notebooks/ $(IN_GATE) -n $(WORKERS) --dist loadfile $(T)
 

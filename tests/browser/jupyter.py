@@ -25,6 +25,7 @@ from playwright.sync_api import Browser, Error, Page
 from natslab.course.authoring.kernels import jupyter_server_config
 
 LESSONS = Path(__file__).parents[2] / "natslab/notebooks"
+KERNEL_SITE = str(Path(__file__).parents[1] / "plugins/kernel_site")
 FLAGS = [
     "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
     "--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage",
@@ -128,7 +129,7 @@ def running(
     token = secrets.token_hex(16)
     env = {
         **os.environ,
-        "PYTHONPATH": os.pathsep.join(p for p in sys.path if p),
+        "PYTHONPATH": os.pathsep.join([KERNEL_SITE, *filter(None, sys.path)]),
         "JUPYTER_CONFIG_DIR": str(root / "config"),
         "JUPYTER_RUNTIME_DIR": str(runtime),
         "JUPYTERLAB_SETTINGS_DIR": str(root / "settings"),

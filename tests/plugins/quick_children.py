@@ -1,6 +1,6 @@
 """Start the tests' thousands of Python processes without slow optional imports, and with less collection.
 
-This does not apply to the browser tests' Jupyter servers and kernels, which get their own PYTHONPATH.
+This does not apply to the browser tests' Jupyter servers and kernels, which get kernel_site instead.
 """
 
 import os
