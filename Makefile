@@ -24,7 +24,7 @@ GATE := fast lessons nbval slow alone features
 SKIP_UNUSED ?= --snapshot-disable-unused
 IN_GATE = -q -p natslab.cli.quick_nbval $(SKIP_UNUSED) --junitxml=build/junit/$@.xml
 # The first track, and the first lesson that pictures each of the views routing, queue, acks and raft.
-FIRST_LESSONS := $(wildcard $(patsubst %,natslab/notebooks/%-*.ipynb,24 13 04 03 01 00))
+FIRST_LESSONS ?= $(wildcard $(patsubst %,natslab/notebooks/%-*.ipynb,24 13 04 03 01 00))
 NO_BROWSER := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=tests/data --ignore=tests/windows
 SERVER_TESTS := $(NO_BROWSER) --ignore=tests/notebooks
 
@@ -60,6 +60,8 @@ test: ruff  ## run ruff, the fast tests and six lessons: four to six minutes
 unit: $(STAMP)  ## run the tests that T selects, as in T=tests/test_docs.py
 	$(PYTEST) -n $(WORKERS) $(BY_FILE) -m 'not soak' $(or $(T),$(SERVER_TESTS))
 
+# `lessons` runs these too, with more checks.
+gate test-all: export FIRST_LESSONS =
 gate: lint  ## run what CI runs; it stops at once if lint fails
 	@$(call run_targets,$(GATE)); $(list_missing); $(report_targets)
 
