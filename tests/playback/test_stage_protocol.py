@@ -226,6 +226,7 @@ def test_only_other_threads_make_the_kernel_busy(monkeypatch):
     load, times = kernel_load.KernelLoad(), {"monotonic": 100.0, "process_time": 50.0, "thread_time": 1.0}
     clocks = {name: lambda name=name: times[name] for name in times}
     monkeypatch.setattr(kernel_load, "time", SimpleNamespace(**clocks))
+    monkeypatch.setattr(kernel_load, "DRAWING_TIME", SimpleNamespace(seconds=0.0))  # earlier tests add to it
 
     def is_busy_after(*seconds):
         for name, elapsed in zip(times, seconds, strict=True):
