@@ -390,6 +390,8 @@ class Lab(metaclass=_LabType):
             try:
                 await lab._start_sources()
                 await ready
+                if fleet.opened_store and topology.meta_members:
+                    await leaders.wait_for_leaders(fleet, on_progress)
             finally:
                 fleet.connections.is_starting = False
                 ready.cancel()

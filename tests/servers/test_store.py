@@ -11,14 +11,13 @@ import pytest
 
 import natslab
 from natslab import Lab
-from natslab.errors import LabError, NatslabError, ServerError
+from natslab.errors import LabError, ServerError
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single, supercluster
 from natslab.servers.process.supervisor_child import Supervisor
 from natslab.servers.store import record
 from natslab.servers.store.encryption import KEY_VARIABLE
 from natslab.servers.store.opening import Store
 from tests.kit.streams import go, refusal
-from tests.kit.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 STORE = Path("data")
@@ -38,13 +37,7 @@ def fill(flags: str = "", replicas: int = 1) -> None:
 
 
 def assert_filled(flags: str = "") -> None:
-    def has_messages() -> bool:
-        try:
-            return bool(go(f"stream state ORDERS {flags}").messages == 3)
-        except NatslabError:  # the stream has no leader yet
-            return False
-
-    wait_until(has_messages)
+    assert go(f"stream state ORDERS {flags}").messages == 3
 
 
 def read_files() -> dict[Path, bytes]:

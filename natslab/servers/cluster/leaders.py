@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
@@ -20,6 +21,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+_ELECTIONS_TIMEOUT = 25.0  # seconds; enough for an election and its repetition after a split vote
+_POLL_INTERVAL = 0.1  # seconds
 _ELECTION_HINT = "An election takes 3 to 11 s. Try again, or check the servers with %natslab status."
 
 
@@ -116,6 +119,34 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
             (n for n in fleet.servers if n in members),
         )
     return group
+
+
+async def wait_for_leaders(fleet: Fleet, on_wait: Callable[[str], None]) -> None:
+    """Wait until each stream and consumer has a leader that serves requests, or for _ELECTIONS_TIMEOUT.
+
+    `on_wait` receives a phrase about the first that has none, whenever that changes.
+    """
+    deadline, reported = time.monotonic() + _ELECTIONS_TIMEOUT, ""
+    while (label := await _find_leaderless(fleet)) and time.monotonic() < deadline:
+        if label != reported:
+            reported = label
+            on_wait(f"{label} has no leader yet")
+        await asyncio.sleep(_POLL_INTERVAL)
+
+
+async def _find_leaderless(fleet: Fleet) -> str:
+    """Return the label of a stream or consumer that no running server serves as its leader; "" if none."""
+    running = filter_running(fleet, list(fleet.servers))
+    reports = await _query_all(running, lambda name: fleet.query_streams(name, consumer=True, config=True))
+    is_served: dict[tuple[str, str], bool] = {}
+    for name, streams in reports.items():
+        for stream in labelled_streams(fleet, streams):
+            for asset in (stream, *stream.consumer_detail):
+                label = stream.name if asset is stream else f"{stream.name} > {asset.name}"
+                key = fleet.topology.domain_of(name), label
+                serves = asset.is_led_by(name) and not asset.cluster.is_taking_over
+                is_served[key] = is_served.get(key, False) or serves
+    return next((label for (_, label), served in is_served.items() if not served), "")
 
 
 async def _query_all(names: list[str], query: Callable[[str], Awaitable[T]]) -> dict[str, T]:
