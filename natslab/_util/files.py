@@ -50,7 +50,7 @@ class EncodingError(ValueError):
     """
 
     def __init__(self, line: int) -> None:
-        self._cause = f"line {line} is not text in UTF-8, or in UTF-16 with a byte order mark"
+        self._cause = f"line {line} is neither UTF-8 nor UTF-16 with a byte order mark"
         super().__init__(f"{self._cause}; save the file as UTF-8")
 
     def explain(self, file: object) -> tuple[str, str]:

@@ -123,7 +123,7 @@ def read_logs(names: Sequence[str], problems: list[str]) -> LogSummary:
 
     Raises CommandError if nothing could be read.
     """
-    summary, failures = LogSummary(), []
+    summary, failures, hint = LogSummary(), [], "Specify a log that is plain text."
     names = list(dict.fromkeys(names))
     for name in names:
         label = "standard input" if name == STDIN else one_line(name)
@@ -135,13 +135,11 @@ def read_logs(names: Sequence[str], problems: list[str]) -> LogSummary:
             failures.append(f"{label} {extent}: {getattr(errors[0], 'strerror', None) or errors[0]}.")
         elif summary.lines == before:
             failures.append(f"{label} is empty.")
+            hint = "nats-server logs to standard error, so save its output with 2>&1."
         elif summary.unread > unread:
             failures.append(f"{label} was read only in part: {_UNREAD}")
     if not summary.lines:
-        raise CommandError(
-            " ".join(failures),
-            "Specify a text file. nats-server logs to standard error, so save its output with 2>&1.",
-        )
+        raise CommandError(" ".join(failures), hint)
     problems += failures
     return summary
 
