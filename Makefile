@@ -44,7 +44,7 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport VIRTUAL_ENV CONDA_PREFIX
 
 .PHONY: help lab test unit format lint gate test-all soak bench docs snapshots pictures site build constraints clean
-.PHONY: $(GATE) browser ruff eslint oldest coverage binder windows book
+.PHONY: $(GATE) live-playground browser ruff eslint oldest coverage binder windows book
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -62,6 +62,7 @@ unit: $(STAMP)  ## run the tests that T selects, as in T=tests/test_docs.py
 
 # `lessons` runs these too, with more checks.
 gate test-all: export FIRST_LESSONS =
+gate test-all: BESIDE_LINT = live-playground
 gate: lint  ## run what CI runs; it stops at once if lint fails
 	@$(call run_targets,$(GATE)); $(list_missing); $(report_targets)
 
@@ -123,7 +124,11 @@ ruff: $(STAMP)
 	$(BIN)/ruff format --check .
 
 lint: ruff $(LINT_MODULES)  ## run ruff, mypy, ESLint and Prettier
-	@$(MAKE) --no-print-directory --keep-going -j 4 eslint mypy-linux mypy-darwin mypy-win32
+	@$(MAKE) --no-print-directory --keep-going -j 5 $(BESIDE_LINT) eslint mypy-linux mypy-darwin mypy-win32
+
+# Most of this build uses one core, and the linters have no timers that it could disturb. `features` reports a failure.
+live-playground: $(STAMP) $(NODE_MODULES)
+	@$(BUILD_LIVE_PLAYGROUND) >/dev/null 2>&1 || true
 
 eslint: $(LINT_MODULES)
 	$(WITH_NODE) node labextension/lint/check.mjs
