@@ -53,7 +53,7 @@ help:
 lab: $(LAB_STAMP)  ## open the playground and the course in JupyterLab; PORT=8899 sets the port
 	$(BIN)/natslab lab $(if $(PORT),--port $(PORT))
 
-test: ruff  ## run ruff, the fast tests and six lessons: four to six minutes
+test: ruff  ## run ruff, the fast tests and six lessons: three to six minutes
 	@$(MAKE) --no-print-directory fast
 	@echo "'make gate' also runs the slow tests, the other lessons, mypy and the browser tests."
 
