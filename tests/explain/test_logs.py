@@ -147,6 +147,12 @@ def test_binary_file_is_refused_although_it_contains_a_log():
     assert done.exit_code == 1 and not done.stdout and "line 1 " in done.stderr
 
 
+@pytest.mark.parametrize(("content", "is_empty"), [(b"", True), ("café\n".encode("latin-1"), False)])
+def test_only_an_empty_log_gets_the_advice_to_redirect(content, is_empty):
+    done = natslab("-", stdin=content)
+    assert done.exit_code == 1 and ("2>&1" in done.stderr) == is_empty
+
+
 def test_cut_gzip_is_read_as_far_as_it_goes():
     done = natslab("-", stdin=gzip.compress(TEXT.encode())[:-8])
     assert done.exit_code == 1 and "BACKUP" in done.stdout and done.stderr
