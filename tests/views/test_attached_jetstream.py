@@ -104,8 +104,8 @@ def test_only_changes_are_emitted_and_not_caught_up_consumers(shop):
     run(read(js, "BUSY", "c", 1, 1))
     run(js.delete_stream("OLD"))
     attached.refresh()
-    told = [e.data["name"] for e in attached.events[before:] if getattr(e, "what", "") in (STREAM, CONSUMER)]
-    assert sorted(told) == ["SHOP.BUSY", "SHOP.OLD", "SHOP.OLD.c"]
+    names = [e.data["name"] for e in attached.events[before:] if getattr(e, "what", "") in (STREAM, CONSUMER)]
+    assert sorted(names) == ["SHOP.BUSY", "SHOP.OLD", "SHOP.OLD.c"]
     assert "ack floor 2" in rows(attached, "acks", "BUSY")["c"]
     assert "OLD" not in rows(attached, "stream") and "SHOP.OLD" in attached.view("stream").at(before).streams
 
