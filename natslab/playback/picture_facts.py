@@ -57,8 +57,7 @@ def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureF
     figures = _read_consumers(ledger) if player.name == "acks" else {}
     for name, stream in ledger.streams.items():
         if name in player.filters or (player.name == "stream" and not player.filters):
-            is_reported = stream.reported_at >= stream.active
-            figures[f"message count of {name}"] = stream.reported_messages if is_reported else stream.messages
+            figures[f"message count of {name}"] = stream.messages
             for consumer in ledger.of_stream(name) if player.name == "stream" else ():
                 figures |= _read_backlog(ledger, consumer, consumer.key)
     gist, is_about_event = _remove_chance(summary, player, n), player.describe(Position(n))[0] != summary

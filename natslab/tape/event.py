@@ -20,6 +20,8 @@ HUNG_UP = "the server closed the connection"
 
 #: `Drop.why` of a stream's newest messages that a crash has lost. Later messages reuse their sequences.
 LOST = "lost"
+#: `Drop.why` of sequences that never had a message, and of those of which that is unknown.
+SKIPPED, ABSENT = "skipped", "absent"
 
 #: `Ack.client` of the nak with which `explore` skips a consumer's ack wait.
 SKIPPED_WAIT = "skipped wait"

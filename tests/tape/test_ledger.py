@@ -9,8 +9,7 @@ import pytest
 from natslab.playback.player import Player
 from natslab.sources.consumer_file import decode
 from natslab.tape.event import Server, Snap, Store
-from natslab.tape.ledger.records import MIN_TRACKED, Stream
-from natslab.tape.ledger.settle import remove_range
+from natslab.tape.ledger.records import MIN_TRACKED
 from natslab.tape.observations import observe
 from natslab.tape.observations.context import Context
 from natslab.tape.reports import decode_report
@@ -452,17 +451,6 @@ def test_a_purge_after_a_restart_and_before_any_report():
     story.emit(Server(name="n1", state="up"))
     story.drop("purged", 2)
     assert story.billing.pending == 2
-
-
-def test_gaps_equal_a_set_of_sequences():
-    dice = random.Random(0)
-    for _ in range(100):
-        record, kept = Stream("S", last=40), set(range(1, 41))
-        for first in dice.choices(range(1, 36), k=12):
-            remove_range(record, first, last := first + dice.randrange(5))
-            kept -= set(range(first, last + 1))
-            assert {seq for seq in range(45) if record.holds(seq)} == kept
-            assert (record.messages, record.first) == (len(kept), min(kept))
 
 
 @pytest.mark.parametrize(("limit", "topic"), [(1, "max_deliver"), (2, "nak")])

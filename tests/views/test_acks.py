@@ -17,7 +17,7 @@ from natslab.drawing.scene import Scene, walk
 from natslab.loop import run
 from natslab.runtime.lab import Lab
 from natslab.tape.event import Deliver, Event, Snap
-from natslab.tape.ledger.records import LAG
+from natslab.tape.ledger.stream import LAG
 from natslab.views import acks
 from natslab.views.acks import State
 from tests.kit.waiting import TIMEOUT, wait_until

@@ -67,7 +67,7 @@ def test_gaps_merge_and_move_the_first_sequence():
     assert (stream.first, stream.gaps, stream.within(9, 3)) == (8, [[10, 12]], 0)
     story.t += 1  # a report just after a removal may be older than it
     story.stream(20, first=8)
-    assert (stream.gaps, stream.messages) == ([], 13)
+    assert stream.messages == 13
 
 
 @pytest.mark.parametrize(

@@ -178,9 +178,9 @@ class Outlook:
         if self.is_retrying(now):
             sentences.append(self._failure)
         sentences += [
-            f"{stream.name} holds {pluralize(stream.reported_messages, 'message')}."
+            f"{stream.name} holds {pluralize(stream.messages, 'message')}."
             for stream in self._ledger.streams.values()
-            if stream.name in words and stream.reported_messages == stream.messages
+            if stream.name in words and stream.reported_at >= 0
         ][:_MAX_NAMED]
         if timers := [timer for timer in self._list_timers(now) if timer[1] in words]:
             due, name = min(timers)

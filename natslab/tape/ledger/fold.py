@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from natslab.tape.event import LOST, Ack, Conn, Deliver, Drop, Event, Leader, Link, Server, Snap, Store
-from natslab.tape.ledger.records import MIN_TRACKED, NEW_LIFE, REMOVAL_LAG, Entry, Ledger, Stream
+from natslab.tape.event import Ack, Conn, Deliver, Drop, Event, Leader, Link, Server, Snap, Store
+from natslab.tape.ledger.records import MIN_TRACKED, NEW_LIFE, REMOVAL_LAG, Entry, Ledger
 from natslab.tape.ledger.report import apply_report, expect_rollback, remove_purged, restore_passed
 from natslab.tape.ledger.settle import (
     ack_preceding,
@@ -14,8 +14,8 @@ from natslab.tape.ledger.settle import (
     mark_removed,
     record_ack,
     record_delivery,
-    remove_range,
 )
+from natslab.tape.ledger.stream import Stream
 
 #: Removal reasons that imply consumers are done with the message; "" means unknown.
 _SETTLED_REASONS = ("acked", "terminated", "no interest", "filter changed", "consumer deleted", "")
@@ -73,15 +73,15 @@ def _on_store(ledger: Ledger, event: Store) -> None:
 
     The stream is created if it is new. A duplicate updates only the activity time.
     """
-    if event.code or event.error:
+    # Only a PubAck's time can show that it is late: restored messages keep their old timestamps.
+    if event.code or event.error or (event.client and event.t < ledger.ended.get(event.stream, 0.0)):
         return
     stream = ledger.ensure_stream(event.stream)
     stream.active = event.t
     if event.duplicate:
         return
-    if event.seq > stream.last:  # several sources report each message
+    if stream.apply_store(event):
         ledger.entries.append(Entry("stored", stream.name))
-        stream.last = event.seq
     # A publisher does not know whether its subject was mapped.
     if event.subject and (event.seq not in stream.subjects if event.client else event.count == 1):
         _set_subject(ledger, stream, event.seq, event.subject)
@@ -95,13 +95,11 @@ def _on_drop(ledger: Ledger, event: Drop) -> None:
     Their pending or just-assumed-acked cells are marked as removed, unless the reason is unknown or implies
     that consumers were done with them.
     """
-    if (stream := ledger.streams.get(event.stream)) is None:
+    # A removal can be a stream's first event, because its files are read before its first report is emitted.
+    if not event.stream or (event.stream in ledger.ended and event.stream not in ledger.streams):
         return
-    stream.active = stream.dropped = event.t
-    if event.why == LOST:
-        stream.last = event.seq - 1  # no gap: these sequences will be assigned again
-    elif event.seq:  # 0: the removed sequence is unknown
-        remove_range(stream, event.seq, max(event.seq, event.last))
+    stream = ledger.ensure_stream(event.stream)
+    stream.apply_drop(event)
     if event.why in _SETTLED_REASONS or not event.seq:
         return
     last = max(event.seq, event.last)

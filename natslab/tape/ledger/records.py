@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import Counter
 from functools import cached_property
 from itertools import repeat
@@ -14,15 +13,13 @@ from natslab._util.subjects import matches
 from natslab.tape.client_names import ClientNames
 from natslab.tape.ledger.cache import per_render
 from natslab.tape.ledger.reach import Reach
+from natslab.tape.ledger.stream import LONG_AGO, Stream
 
 MAX_TRACKED = 5_000  # sequences tracked individually, across all consumers
 MIN_TRACKED = 50  # each consumer may track at least this many
 MAX_ATTEMPTS = 8  # attempts kept per message
 MAX_RUNS = 2_000  # ranges of pending messages that are not tracked individually
-MAX_GAPS = 2_000  # ranges of sequences removed from a stream
 MAX_GONE = 50  # deleted consumers that are remembered
-LAG = 0.5  # seconds by which a report may be older than the events before it
-LONG_AGO = -9.0  # a tape time that precedes every event by more than any lag
 
 #: A cell's states. The first three are the server's "ack pending".
 WAITING = ("flight", "nak", "expired")
@@ -225,40 +222,6 @@ class Consumer(msgspec.Struct, omit_defaults=True):
         return not self.filters or any(map(matches, self.filters, repeat(subject)))
 
 
-class Stream(msgspec.Struct, omit_defaults=True):
-    """One stream, and which sequences it holds."""
-
-    name: str
-    first: int = 1
-    last: int = 0
-    memory: bool = False
-    retention: str = "limits"
-    subjects: dict[int, str] = {}  # of the newest sequences
-    gaps: list[list[int]] = []  # sorted [first, last] ranges of removed sequences
-    reported_messages: int = -1  # message count reported by the server
-    reported_at: float = -1.0
-    active: float = 0.0  # tape seconds of the newest event
-    dropped: float = LONG_AGO  # tape seconds of the newest removal
-    has_new_filter: bool = False  # a consumer's filter has changed
-
-    @property
-    def messages(self) -> int:
-        """The number of messages in the stream, according to the events."""
-        return self.within(self.first, self.last)
-
-    def within(self, a: int, b: int) -> int:
-        """Return the number of stored messages with sequences from `a` to `b`, inclusive."""
-        a, b = max(a, self.first), min(b, self.last)
-        if b < a:
-            return 0
-        return b - a + 1 - sum(max(0, min(b, y) - max(a, x) + 1) for x, y in self.gaps)
-
-    def holds(self, seq: int) -> bool:
-        """Return whether the message with this sequence is still in the stream."""
-        i = bisect_left(self.gaps, [seq + 1])
-        return self.first <= seq <= self.last and not (i and seq <= self.gaps[i - 1][1])
-
-
 class Entry(msgspec.Struct, array_like=True, gc=False):
     """One change of the ledger.
 
@@ -299,6 +262,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer that `of` covers
     gone: list[str] = []  # the keys of recently deleted consumers
     deleted_at: dict[str, float] = {}  # the tape seconds by which each of those was deleted
+    ended: dict[str, float] = {}  # recently deleted streams -> the tape seconds of that
     reach: Reach = msgspec.field(default_factory=Reach)
     names: ClientNames = msgspec.field(default_factory=ClientNames)
 
@@ -385,8 +349,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
         stream = self.streams[consumer.stream]
         if consumer.reported and consumer.reported_at > max(consumer.changed, stream.active):
             return consumer.undelivered
-        has_fewer = stream.reported_at >= stream.active and stream.reported_messages < stream.messages
-        if not consumer.reported or has_fewer:
+        if not consumer.reported or stream.unlocated:
             return None  # its filters, or some removed sequences, are unknown
         return self._count_stored(consumer)
 

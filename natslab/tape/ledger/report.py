@@ -6,8 +6,6 @@ from msgspec.structs import replace
 
 from natslab.tape.event import Snap
 from natslab.tape.ledger.records import (
-    LAG,
-    LONG_AGO,
     MAX_GONE,
     MAX_TRACKED,
     SETTLED,
@@ -22,10 +20,10 @@ from natslab.tape.ledger.settle import (
     ensure_consumer,
     mark_removed,
     raise_attempt,
-    remove_range,
     set_state,
     settle,
 )
+from natslab.tape.ledger.stream import LAG, LONG_AGO
 from natslab.tape.reports import (
     Advisory,
     ConsumerConfig,
@@ -57,22 +55,10 @@ def _on_stream_report(ledger: Ledger, event: Snap, report: StreamReport) -> None
 
     Deleting it also deletes its consumers.
     """
-    name = report.name
     if report.gone:
-        _forget_stream(ledger, name, event.t)
-        return
-    stream, counters = ledger.ensure_stream(name), report.state
-    stream.memory, stream.retention = report.config.storage == "memory", report.config.retention
-    first, last = counters.first_seq, counters.last_seq
-    stream.last = max(stream.last, last) if event.t - stream.active < LAG else last
-    if last and first > stream.first:
-        remove_range(stream, stream.first, first - 1)
-    if not counters.num_deleted and stream.last == last:
-        # Removals are read from the files after the counters, so this report may be older than one.
-        outdated = event.t - stream.dropped < LAG
-        stream.gaps = [gap for gap in stream.gaps if outdated and first < gap[0] and gap[1] <= last]
-        stream.first = max(stream.first, first) if first else stream.first
-    stream.reported_messages, stream.reported_at = counters.messages, event.t
+        _forget_stream(ledger, report.name, event.t)
+    else:
+        ledger.ensure_stream(report.name).apply_report(report, event.t)
 
 
 def _forget_stream(ledger: Ledger, name: str, t: float) -> None:
@@ -81,6 +67,9 @@ def _forget_stream(ledger: Ledger, name: str, t: float) -> None:
         _forget_consumer(ledger, name, consumer.name, t, "ended")
     ledger.streams.pop(name, None)
     ledger.deleted.pop(name, None)
+    ledger.ended[name] = t
+    if len(ledger.ended) > MAX_GONE:
+        del ledger.ended[next(iter(ledger.ended))]
 
 
 def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> None:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from itertools import islice
 
 from natslab.tape.event import Ack, Deliver
 from natslab.tape.ledger.records import (
     MAX_ATTEMPTS,
-    MAX_GAPS,
     MAX_RUNS,
     MIN_TRACKED,
     SETTLED,
@@ -18,7 +16,6 @@ from natslab.tape.ledger.records import (
     Consumer,
     Entry,
     Ledger,
-    Stream,
 )
 
 _END = {"ack": "acked", "nak": "nak", "term": "terminated", "expired": "expired"}
@@ -310,19 +307,3 @@ def _remove_from_runs(consumer: Consumer, seq: int) -> bool:
             consumer.runs[i : i + 1] = [r for r in ([a, seq - 1], [seq + 1, b]) if r[0] <= r[1]]
             return True
     return False
-
-
-def remove_range(stream: Stream, a: int, b: int) -> None:
-    """Record that sequences `a` to `b` left the stream, updating its gaps, `first` and `last`."""
-    if b < stream.first or b < a:
-        return
-    stream.last, gaps = max(stream.last, b), stream.gaps
-    start, end = bisect_left(gaps, [a]), bisect_left(gaps, [b + 2])
-    if start and gaps[start - 1][1] >= a - 1:
-        start -= 1
-    if start < end:  # those gaps touch the new one
-        a, b = min(a, gaps[start][0]), max(b, gaps[end - 1][1])
-    gaps[start:end] = [[a, b]]
-    while gaps and gaps[0][0] <= stream.first:
-        stream.first = max(stream.first, gaps.pop(0)[1] + 1)
-    del gaps[:-MAX_GAPS]

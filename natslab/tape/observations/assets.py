@@ -12,7 +12,7 @@ from natslab._util.text import pluralize
 from natslab.tape.causes import AUDIT_LAG
 from natslab.tape.client_reports import ApiError
 from natslab.tape.event import Snap
-from natslab.tape.ledger.records import LONG_AGO
+from natslab.tape.ledger.stream import LONG_AGO
 from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
 from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.observation import Handlers, Observation, clip, format_seqs

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from natslab.tape.ledger import records
-from natslab.tape.ledger.records import LONG_AGO
+from natslab.tape.ledger.stream import LONG_AGO
 from natslab.tape.observations.core_context import CoreContext
 
 K = TypeVar("K")

@@ -10,7 +10,7 @@ import msgspec
 from natslab._util.text import format_int, format_interval, inflect, join_names, pluralize
 from natslab.tape.client_reports import ProgramChange
 from natslab.tape.event import HUNG_UP, Conn, Leader, Link, Server, Snap
-from natslab.tape.ledger.records import LONG_AGO
+from natslab.tape.ledger.stream import LONG_AGO
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.deliveries import format_ack_wait
 from natslab.tape.observations.observation import Handlers, Observation, clip, is_user, merge_ranges

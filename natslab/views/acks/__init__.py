@@ -17,7 +17,8 @@ For lessons:
                                                 exhausted; .ack_pending = flight + retry
 """
 
-from natslab.tape.ledger.records import Attempt, Cell, Consumer, Stream
+from natslab.tape.ledger.records import Attempt, Cell, Consumer
+from natslab.tape.ledger.stream import Stream
 from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
 from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw

@@ -12,7 +12,8 @@ from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.tape.ledger.cache import per_render
-from natslab.tape.ledger.records import MAX_TRACKED, Consumer, Stream
+from natslab.tape.ledger.records import MAX_TRACKED, Consumer
+from natslab.tape.ledger.stream import Stream
 from natslab.views.acks.analysis import (
     blocking_seqs,
     focused_stream,

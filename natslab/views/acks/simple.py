@@ -7,7 +7,8 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, RECENTLY, WIDTH, Flight, Group, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.tape.ledger.records import Consumer, Stream
+from natslab.tape.ledger.records import Consumer
+from natslab.tape.ledger.stream import Stream
 from natslab.tape.observations.observation import is_user
 from natslab.views._captions import Caption, draw_captions
 from natslab.views._consumer_rows import Status, draw_name_and_counts, find_status, is_abandoned

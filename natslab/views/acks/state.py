@@ -7,7 +7,8 @@ from collections import Counter
 import msgspec
 
 from natslab.tape.ledger.cache import per_render
-from natslab.tape.ledger.records import MAX_TRACKED, SETTLED, Cell, Consumer, Ledger, Stream
+from natslab.tape.ledger.records import MAX_TRACKED, SETTLED, Cell, Consumer, Ledger
+from natslab.tape.ledger.stream import Stream
 from natslab.views._change import Change
 from natslab.views._contract import ViewState
 

@@ -10,7 +10,8 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name, text_width
-from natslab.tape.ledger.records import Consumer, Stream
+from natslab.tape.ledger.records import Consumer
+from natslab.tape.ledger.stream import Stream
 from natslab.views._consumer_rows import count_progress, draw_absence, draw_heading, draw_legend
 from natslab.views._dots import draw_timer
 from natslab.views.flow.consumers import find_drawn_status

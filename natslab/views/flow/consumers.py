@@ -6,7 +6,8 @@ import heapq
 from itertools import chain, islice, zip_longest
 
 from natslab._util.text import format_interval
-from natslab.tape.ledger.records import Consumer, Stream
+from natslab.tape.ledger.records import Consumer
+from natslab.tape.ledger.stream import Stream
 from natslab.views._consumer_rows import (
     COLOURS,
     LEGEND_LINE,

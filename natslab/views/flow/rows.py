@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, pluralize
-from natslab.tape.ledger.records import Stream
+from natslab.tape.ledger.stream import Stream
 from natslab.views.flow.consumers import add_consumers
 from natslab.views.flow.gaps import list_gaps
 from natslab.views.flow.layout import SMALL_LINE, Box, Plan, Row
