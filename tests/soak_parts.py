@@ -26,6 +26,9 @@ def divide(name, count, prefixes, workers=5):
 PARTS = {
     "servers": Part(""),  # whatever no other part has
     "random-runs": Part("chaos/ replays/ tape/ why/test_outcome_runs.py"),
+    **divide("witness", 3, "witness/", 3),
+    "witness-clusters": Part("witness/test_clusters.py", 3),
+    **divide("witness-busy", 2, "witness/test_busy_core.py", 1),
     "languages": Part("course/lessons/ tools/ why/", 3),
     "real-tools": Part("real_cli/ real_tools/ operations/", 3),
     "installation": Part("test_", 2),

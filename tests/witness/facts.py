@@ -282,6 +282,15 @@ class Facts:
         deliveries = [client for consumer in self.history for _, client in consumer.deliveries]
         return Range(0, sum(self.client in ("", client) for client in deliveries))
 
+    def attempts(self):
+        require(self.consumer and len(self.seqs) == 1 and self.records.is_exact)
+        key = ("attempts", self.stream, self.consumer)
+        counts = self.remember(key, lambda: Counter(seq for c in self.history for seq, _ in c.deliveries))
+        return Range(1, counts[min(self.seqs)])
+
+    def workers(self):
+        return Range(0, len({client for consumer in self.history for _, client in consumer.deliveries}))
+
     def were_answered(self, verb):
         key = ("answered", self.stream, self.consumer, verb)
         seqs = self.remember(key, lambda: set().union(*(consumer.find(verb) for consumer in self.history)))
@@ -383,6 +392,16 @@ class Facts:
         count = sum(map(self.count_received, require(self.members)))
         return self.bound(count, count)
 
+    def share(self):
+        """Count what any member of a queue group has received on the subject."""
+        counts = [self.count_received(member, self.subject) for member in self.members]
+        return self.bound(min(filter(None, counts), default=0), max(counts))
+
+    def receipts(self):
+        return Range(
+            0, self.records.received.total() + Facts(self.records, self.cache).deliveries_ever().high
+        )
+
     def unheard(self):
         count = self.records.unheard[require(self.subject)]
         return self.bound(count, count)
@@ -420,9 +439,26 @@ class Facts:
         return bool(self.received().high)
 
     def missed_latest(self):
+        if self.consumer:
+            return not self.has_read_latest()
         require(self.client in self.records.subscriptions and self.records.is_observed)
         _, listeners = require(self.records.last_publish)
         return self.client not in listeners or bool(self.records.subscriptions[self.client][1])
+
+    def has_read_latest(self):
+        """Return whether the client got the latest publish from its stream, or from a whole copy."""
+        origin = self.record if "subjects" in self.record.config else self.origin_record
+        latest = max(require(origin.subjects))
+        require(latest in origin.held and origin.subjects[latest] == self.records.last_publish[0])
+        require(
+            not (
+                origin.refused
+                or origin.duplicates
+                or origin.is_lagging
+                or "filter" in str(self.record.config)
+            )
+        )
+        return (self.last(), self.client) in self.consumer_record.deliveries
 
     # --- buckets
 

@@ -230,7 +230,7 @@ class Checker:
                 facts.stream = self.owners[value] if name == "consumer" else facts.stream
             elif name == "seqs":
                 facts.seqs = parse_sequences(value)
-                seq_ends = [start + number.end() for number in re.finditer(DIGITS, value)]
+                seq_ends += [start + number.end() for number in re.finditer(DIGITS, value)]
             else:
                 numbers.append((name, value, end - value.endswith("+")))
         for name, value, end in numbers:

@@ -21,7 +21,15 @@ from natslab import Lab
 from natslab.errors import NatslabError
 from tests.witness import client as client_module
 from tests.witness.client import OPTIONS, TIMEOUT, Client
-from tests.witness.records import PER_SUBJECT, ConsumerRecord, Records, Report, StreamRecord, matches
+from tests.witness.records import (
+    PER_SUBJECT,
+    ConsumerRecord,
+    Records,
+    Report,
+    StreamRecord,
+    get_json,
+    matches,
+)
 
 FETCH_FLAGS = {"ack": "--ack", "nak": "--nak", "term": "--term", "hold": "--no-ack"}
 KEY_HEADERS = {"put": {}, "del": {"KV-Operation": "DEL"}}
@@ -459,15 +467,24 @@ class Runner:
         self.records.subscriptions[by] = (subject, queue)
         self.records.listening.add(by)
 
-    def unsubscribe(self, by):
+    def unsubscribe(self, by, kill=False):
         if by in self.records.listening:
             self.records.listening.remove(by)
             if is_command(by):
-                self.jobs[by].until_quiet(0.2)
-                self.jobs[by].stop()
-                time.sleep(0.2)
+                self.lab.settle()  # so that no message is on its way to it
+                self.lab.kill_client(by) if kill else self.jobs[by].stop()
+                wait_until(lambda: not self.count_subscriptions(by), f"the departure of {by}")
             else:
                 self.call(by, "unsubscribe")
+
+    def count_subscriptions(self, client):
+        connections = get_json(self.addresses["n1"], "connz?subs=true")["connections"]
+        subject = self.records.subscriptions[client][0]
+        return sum(
+            subject in each.get("subscriptions_list", ())
+            for each in connections
+            if client in each.get("name", "")
+        )
 
     def request(self, by, subject, count):
         if is_command(by):

@@ -45,6 +45,15 @@ def find_kind(seed):
     return KINDS[seed % len(KINDS)]
 
 
+def divide_seeds():
+    clusters = [seed for seed in range(2000) if find_kind(seed) == "cluster"]
+    others = [seed for seed in range(2000) if find_kind(seed) != "cluster"]
+    return {"cluster": clusters, "busy": others[:200], "plain": others[200:]}
+
+
+SOAK_SEEDS = divide_seeds()
+
+
 def generate(seed):
     generator = Generator(seed)
     getattr(generator, find_kind(seed))()
@@ -238,7 +247,7 @@ class Generator:
                 self.add("subscribe", by=self.client("srv", 1), subject="help", queue="desk", replies=True)
             self.add("request", by=self.client("req", 1), subject="help", count=self.pick(1, 1, 3))
         elif action == "leave" and subscribers:
-            self.add("unsubscribe", by=self.pick(*subscribers))
+            self.add("unsubscribe", by=self.pick(*subscribers), kill=self.chance(0.4))
         else:
             self.subscribe(self.pick("crew", "crew", "audit") if action == "join" else "")
 

@@ -8,6 +8,7 @@ from tests.witness.client import TIMEOUT
 from tests.witness.facts import Facts
 from tests.witness.reading import check_texts, read_all
 from tests.witness.runner import Inconclusive, Runner
+from tests.witness.scenarios import format_script
 
 #: A view may lag behind the servers. A statement is false if it outlasts these pauses, in seconds.
 PATIENCE = (0.5, 1.5, 3)
@@ -82,6 +83,14 @@ def run_scenario(steps, patience=PATIENCE):
                     break
     except Inconclusive as error:
         outcome.problem = str(error)
+    return outcome
+
+
+def assert_true(steps):
+    """Run a scenario as a test, with time for a busy machine, and return its `Outcome`."""
+    outcome = run_scenario(steps, (*PATIENCE, 10))
+    report = "\n".join([outcome.problem, *map(str, outcome.falsehoods), format_script(steps)])
+    assert outcome.checked and not outcome.falsehoods and not outcome.problem, report
     return outcome
 
 
