@@ -689,6 +689,13 @@ class Client(LabConnection):
             self._report_outcome(pending, "timeout", 0)
             self._note_violation(e, subject, began)
             raise
+        except asyncio.CancelledError:
+            if pending.id and not pending.stored:
+                note = records.Note(
+                    at=time.time(), client=self.label, kind="cancelled", data={"id": pending.id}
+                )
+                self.hub.add_report(note)
+            raise
         finally:
             current_request.reset(token)
         self._report_outcome(pending, "answered", 1, response)

@@ -496,6 +496,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         A publisher gives its own `number` for the message: "sending" precedes the `Pub` of each attempt, and
         the other states are "retrying", "sent" and "abandoned"; the last has no number if the message was
         never attempted. A receiver may repeat the number.
+    cancelled: the application of `client` has stopped waiting for a reply to the request `id`.
     drain: `client` began to drain its connection while `pending_msgs` messages waited for its handlers.
     services: `instances`, all replies to $SRV.STATS; with `name` only that of the instance with this id. For
         one of the lab's clients also `client`, each endpoint's `sid`, and gone=True in its last reading.

@@ -6,7 +6,7 @@ delivered to them.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 import msgspec
@@ -17,7 +17,7 @@ from natslab.tape.reports import ConsumerReport, StreamReport, decode_report
 from natslab.views._accounts import client_account, stream_account
 from natslab.views._contract import ViewState
 
-MAX_CONSUMERS, MAX_INBOXES = 200, 1_000
+MAX_CONSUMERS, MAX_INBOXES = 2_000, 10_000
 
 _LIFECYCLE = frozenset((*NEW_LIFE, "deleted", "ended"))
 
@@ -31,7 +31,8 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     deliver_subject: str = ""
     deliver_group: str = ""
     has_heartbeats: bool = False
-    delivered: int = 0  # its consumer sequence
+    life: int = 0  # the position at which it was created; another one may have had its name before
+    delivered: int = 0  # the ledger's count of its deliveries, which is kept here for after its deletion
     attributed: int = 0  # deliveries whose client is known
     deleted: bool = False
 
@@ -76,10 +77,22 @@ class Consumers(msgspec.Struct, omit_defaults=True):
     by_key: dict[str, Consumer] = {}
     inboxes: dict[str, Inbox] = {}
     subjects: dict[str, list[str]] = {}  # by stream
+    origins: dict[str, list[str]] = {}  # mirror, or stream with sources -> the streams that it copies
+    renaming: dict[str, bool] = {}  # the streams that may store a message under another subject
 
     def patterns(self, consumer: Consumer) -> list[str]:
-        """Return a consumer's filters, or else the subjects of its stream."""
-        return consumer.filters or self.subjects.get(consumer.stream) or [">"]
+        """Return a consumer's filters, or else the subjects that its stream can hold."""
+        is_open = consumer.stream in self.origins or consumer.stream in self.renaming
+        return consumer.filters or (None if is_open else self.subjects.get(consumer.stream)) or [">"]
+
+    def find_upstream(self, stream: str) -> set[str]:
+        """Return the streams whose messages a stream copies, directly or through others."""
+        names = list(self.origins.get(stream, ()))
+        for name in names:
+            # An external origin is configured without the account or domain that its label has.
+            matching = [label for label in self.subjects if name == f"{label.partition('@')[0]}@"]
+            names += [each for each in (*matching, *self.origins.get(name, ())) if each not in names]
+        return set(names) - {stream}
 
     def find(self, client: str, sid: int) -> Consumer | None:
         """Return the consumer that delivers to an open subscription, or None."""
@@ -109,7 +122,7 @@ class Consumers(msgspec.Struct, omit_defaults=True):
                 self.inboxes.pop(key, None)
             elif key not in self.inboxes and len(self.inboxes) < MAX_INBOXES:
                 self.inboxes[key] = Inbox(event.client, event.sid, event.subject, event.source == "monitor")
-                yield from _bind(state, list(self.by_key.values()), [self.inboxes[key]])
+                yield from _bind(state, self.by_key.values(), [self.inboxes[key]])
         elif type(event) is Conn and event.state == "closed":
             self.inboxes = {key: each for key, each in self.inboxes.items() if each.client != event.client}
         elif type(event) is Snap:
@@ -118,24 +131,45 @@ class Consumers(msgspec.Struct, omit_defaults=True):
     def _update(self, state: ViewState, stream: str, name: str) -> Consumer:
         """Return a consumer as the ledger has it. Beyond MAX_CONSUMERS, a deleted or the oldest one goes."""
         key = f"{stream}/{name}"
-        if key not in self.by_key and len(self.by_key) >= MAX_CONSUMERS:
-            del self.by_key[max(self.by_key.values(), key=lambda each: each.deleted).key]
-        consumer = self.by_key.get(key) or self.by_key.setdefault(key, Consumer(stream, name))
-        record = state.ledger.consumers.get(key)
-        consumer.deleted, consumer.delivered = not record, record.dseq if record else consumer.delivered
+        record, consumer = state.ledger.consumers.get(key), self.by_key.get(key)
+        if consumer is None:
+            consumer = Consumer(stream, name)
+            if len(self.by_key) >= MAX_CONSUMERS:
+                del self.by_key[max(self.by_key.values(), key=lambda each: each.deleted).key]
+                consumer.attributed = record.dseq if record else 0  # it may have been forgotten itself
+            self.by_key[key] = consumer
+        consumer.deleted = record is None
+        if record is not None:
+            consumer.delivered = record.dseq
+            if record.life[0] in ("created", "recreated"):
+                consumer.life = record.life[1]
         return consumer
+
+    def _update_stream(self, report: StreamReport, config: dict[str, object]) -> None:
+        """Record a stream's subjects and origins, or forget a deleted one."""
+        name = report.name
+        self.origins.pop(name, None)
+        self.renaming.pop(name, None)
+        if report.gone:
+            self.subjects.pop(name, None)
+            return
+        self.subjects[name] = report.config.subjects or []
+        origins = [report.config.mirror] if report.config.mirror else report.config.sources or []
+        if origins:
+            suffix = "".join(name.partition("@")[1:])
+            self.origins[name] = [each.name + ("@" if each.external else suffix) for each in origins]
+        if config.get("subject_transform") or any(each.subject_transforms for each in origins):
+            self.renaming[name] = True
 
     def _on_report(self, state: ViewState, event: Snap) -> Iterator[Receipt]:
         report = decode_report(event)
-        if isinstance(report, StreamReport) and report.gone:
-            self.subjects.pop(report.name, None)
-        elif isinstance(report, StreamReport):
-            self.subjects[report.name] = report.config.subjects or []
+        if isinstance(report, StreamReport):
+            self._update_stream(report, event.data.get("config") or {})
         elif isinstance(report, ConsumerReport) and not report.gone:
             consumer, config = self._update(state, report.stream, report.name), report.config
             consumer.filters, consumer.has_heartbeats = config.filters, bool(config.idle_heartbeat)
             consumer.deliver_subject, consumer.deliver_group = config.deliver_subject, config.deliver_group
-            yield from _bind(state, [consumer], list(self.inboxes.values()))
+            yield from _bind(state, [consumer], self.inboxes.values())
         elif event.what == "connz" and self.by_key:
             yield from self._count_external(event)
 
@@ -150,7 +184,7 @@ class Consumers(msgspec.Struct, omit_defaults=True):
                     yield _attribute(consumer, inbox, count)
 
 
-def _bind(state: ViewState, consumers: list[Consumer], inboxes: list[Inbox]) -> Iterator[Receipt]:
+def _bind(state: ViewState, consumers: Iterable[Consumer], inboxes: Collection[Inbox]) -> Iterator[Receipt]:
     """Assign the subscriptions on deliver subjects to their consumers, and yield each new pair."""
     for consumer in consumers:
         for inbox in inboxes if consumer.deliver_subject and not consumer.deleted else ():

@@ -10,12 +10,12 @@ from natslab._util.subjects import matches
 from natslab._util.text import join_names, pluralize
 from natslab.tape.event import Ack, Store
 from natslab.tape.observations.deliveries import format_ack_wait
+from natslab.tape.observations.misses import describe_near_miss
 from natslab.tape.observations.observation import clip, is_user
 from natslab.tape.observations.settings import format_setting
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
 from natslab.why.core import format_shares
 from natslab.why.history import Finding
-from natslab.why.misses import describe_near_miss
 from natslab.why.settings import was_reused
 from natslab.why.streams import StreamFates
 

@@ -33,6 +33,8 @@ def find_copies(history: History) -> Iterator[Finding]:
     for (topic, text), messages in copies.items():
         everyone = [receipt for receivers in messages for receipt in receivers]
         amount = pluralize(len(messages), "message")
+        if any(total.way == "recv" for total in history.list_new(Many)):  # these have no ids
+            amount = f"At least {amount}"
         sentence = f"{amount} on {_list_subjects(everyone)} reached several subscriptions."
         rank = NOTABLE if topic == "groups" else ROUTINE
         if all(r.id in history.published and history.published[r.id].timeout for r in everyone):
@@ -63,9 +65,10 @@ def find_shares(history: History) -> Iterator[Finding]:
         groups.pop((history.account(total.client), total.queue), None)
     for (account, queue), received in groups.items():
         group = [s for s in history.subscriptions if (s.account, s.opened.queue) == (account, queue)]
-        counts, shared = Counter[tuple[str, int]](), []
         subjects = {receipt.subject for receipt in received}
         matching = {subject: [s for s in group if matches(s.opened.subject, subject)] for subject in subjects}
+        shared: set[str] = set()  # the subjects of messages for which the server had a choice
+        rivals: set[tuple[str, int]] = set()
         for receipt in received:
             n = history.published[receipt.id].n if receipt.id in history.published else receipt.n
             members = {
@@ -74,14 +77,16 @@ def find_shares(history: History) -> Iterator[Finding]:
                 if s.opened.n < n < s.closed
             }
             if members - {(receipt.client, receipt.sid)}:
-                counts.update(dict.fromkeys(members, 0) | {(receipt.client, receipt.sid): 1})
-                shared.append(receipt)
-        if shared:
+                shared.add(receipt.subject)
+                rivals |= members
+        if receipts := [receipt for receipt in received if receipt.subject in shared]:
+            counts = Counter(dict.fromkeys(rivals, 0))
+            counts.update((receipt.client, receipt.sid) for receipt in receipts)
             sentence = (
                 f"The {len(counts)} members of queue group {clip(queue)} got {format_shares(counts)} "
-                f"messages on {_list_subjects(shared)}."
+                f"messages on {_list_subjects(receipts)}."
             )
-            yield _describe("queue", sentence, _RANDOM, ROUTINE, shared)
+            yield _describe("queue", sentence, _RANDOM, ROUTINE, receipts)
 
 
 def format_shares(counts: Counter[tuple[str, int]]) -> str:

@@ -81,11 +81,12 @@ def _format(seconds: float) -> str:
 
 def _explain_ignored(history: History, ignored: list[Pub], receipt: Recv | None) -> Finding:
     last = ignored[-1]
-    is_waiting = last.client not in history.context.absent
+    is_cancelled = any(each.data.get("id") == last.id for each in history.list_snaps("cancelled"))
+    may_wait = last.client not in history.context.absent and not is_cancelled
     amount = pluralize(len(ignored), "request")
     others = " and other subjects" * any(each.subject != last.subject for each in ignored)
     where = f"{clip(last.subject, 60)}{others}"
-    sentence = f"{clip(last.client)} has no reply{' yet' * is_waiting} to {amount} on {where}."
+    sentence = f"{clip(last.client)} has no reply{' yet' * may_wait} to {amount} on {where}."
     cause, n = "", receipt.n if receipt else last.n
     if replies := [e for e in history.list_new(Pub) if e.subject == last.reply and e.n > last.n]:
         cause = f"{clip(replies[0].client)} replied to the last one, but that reply was not seen to arrive."
@@ -95,7 +96,7 @@ def _explain_ignored(history: History, ignored: list[Pub], receipt: Recv | None)
             "and has sent nothing to its reply subject. Any matching subscription prevents a "
             "“no responders” error."
         )
-    return _describe("timeout", sentence, cause, n, ROUTINE if is_waiting else SURPRISE, ignored)
+    return _describe("timeout", sentence, cause, n, ROUTINE if may_wait else SURPRISE, ignored)
 
 
 def _explain_unreceived(history: History, requests: list[Pub]) -> Finding:

@@ -60,8 +60,9 @@ def test_views_match_the_leaders_after_step_downs(go: Group) -> None:
     assert names[-1] == led_by
     # Every server reports its replica, but the routing view counts the stream once.
     assert {e.place for e in told if e.what == "jsz" and e.data["streams"]} == {"n1", "n2", "n3"}
-    stream = go.lab.view("routing").state.streams[go.stream]
-    assert (stream.messages, sorted(stream.servers)) == (12, ["n1", "n2", "n3"])
+    state = go.lab.view("routing").state
+    assert state.ledger.streams[go.stream].messages == 12
+    assert sorted(state.streams[go.stream].servers) == ["n1", "n2", "n3"]
 
 
 def test_ack_lost_in_a_partition_stays_pending(go: Group) -> None:

@@ -167,8 +167,6 @@ def test_without_interest_the_nearest_subscriber_is_named():
     replay.add(Sub(client="late", sid=1, subject="orders.new", state="closed")).publish().check("late")
     replay.subscribe("away").add(Conn(client="away", state="closed")).publish().check("away")
     assert replay.fates == {"away": "lost"}
-    replay.add(Conn(client="away", no=99, place="n1", account="A"))
-    assert [left.client for left in replay.state.left] == ["late"]
     replay = Journey().subscribe("cook", "order.new").publish()
     replay.check()
     assert mentions(replay.case.loss.evidence, "cook", "order.new")

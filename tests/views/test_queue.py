@@ -543,7 +543,7 @@ def test_state_stays_small() -> None:
     assert bricks <= MAX_BRICKS * 3 and len(story.state.messages) <= MAX_MESSAGES
     assert len(story.group().lanes) <= MAX_LANES and len(story.state.publishers) <= MAX_CLIENTS
     assert len(msgspec.msgpack.encode(story.state)) < 400_000
-    assert sum(story.group().members.values()) == story.group().total
+    assert sum(story.group().members.values()) + story.group().evicted_count == story.group().total
     check(queue, story.state)
 
 

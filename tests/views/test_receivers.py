@@ -165,3 +165,18 @@ def test_a_subscription_at_its_limit_is_not_counted_for_another_subject():
     run.add(Pub(id="f", client="p", subject="first", traced=True), hop)
     run.add(End(of="trace", id="f", outcome="delivered", count=1), publish(), *trace("w"))
     assert "once" not in [verdict.sub.client for verdict in select_shown(run.state).verdicts]
+
+
+@pytest.mark.slow
+def test_cancelled_request_is_abandoned():
+    async def cancel_request(lab):
+        client = await lab.connect("impatient")
+        inbox = await client.subscribe("mute")
+        request = asyncio.create_task(client.request("mute", timeout=600))
+        await inbox.next_msg(timeout=60)
+        request.cancel()
+        await asyncio.wait([request])
+
+    with Lab.start() as lab:
+        lab.run_coroutine(cancel_request(lab))
+        wait_until(lambda: lab.view("requests").state.outcomes == {"abandoned": 1})

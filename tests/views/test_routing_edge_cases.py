@@ -7,7 +7,7 @@ from natslab.tape.event import Conn, End, Hop, Many, Pub, Recv, Server, Snap, St
 from natslab.views import journey, routing
 from natslab.views.routing.fold import MAX_PENDING
 from natslab.views.routing.rules import MAX_RULES
-from natslab.views.routing.state import matches_template
+from natslab.views.routing.state import MAX_CLIENTS, matches_template
 from natslab.views.routing.summary import MAX_TABLE_ROWS
 from natslab.views.routing.switches import MAX_BRANCHES
 from tests.kit.wording import mentions
@@ -185,9 +185,9 @@ def test_a_trace_without_steps_and_a_long_refusal():
 
 def test_unfinished_traces_and_publishers_are_bounded():
     story = Story()
-    for n in range(MAX_PENDING + 1):
+    for n in range(MAX_CLIENTS + 1):
         story.add(Pub(id=str(n), client=f"p{n}", subject="x", traced=True))
-    assert len(story.state.pending) == len(story.state.publishers) == MAX_PENDING
+    assert (len(story.state.pending), len(story.state.publishers)) == (MAX_PENDING, MAX_CLIENTS)
     for n in range(MAX_PENDING + 1):
         story.pub("p", f"s{n}", to="t")
     assert len(story.state.branches) == MAX_PENDING

@@ -12,9 +12,9 @@ from natslab.drawing.scene import walk
 from natslab.errors import CommandError
 from natslab.playback.message_fate import explain_message
 from natslab.runtime.session import Session
+from natslab.tape.observations.misses import describe_near_miss
 from natslab.views._contract import list_views
 from natslab.why.answers import ask
-from natslab.why.misses import describe_near_miss
 from natslab.why.remedies import REMEDIES
 
 STREAM = "stream add S --subjects 's.*' --defaults"

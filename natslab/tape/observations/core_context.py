@@ -19,12 +19,14 @@ class Message(msgspec.Struct, array_like=True, gc=False):
     pattern: str = ""  # of the wildcard subscription that was its only receiver
     queue: str = ""  # the group with several members that was its only receiver
     responder: str = ""  # the first
+    open_ends: int = 0  # how many `End` events are still to come, of its trace and of its request
 
 
 class CoreContext(ClusterContext):
     """The recent messages and subscriptions."""
 
     messages: dict[str, Message] = {}  # by id
+    unfinished: dict[str, Message] = {}  # older ones with `open_ends`
     inboxes: dict[str, str] = {}  # reply subject -> the request's id
     accounts: dict[str, bool] = {}  # those of the clients
     subscribers: dict[str, tuple[str, bool]] = {}  # pattern -> its latest client, and whether it is open

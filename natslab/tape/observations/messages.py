@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from natslab._util.subjects import has_empty_token, matches
 from natslab._util.text import format_interval, pluralize
 from natslab.tape.event import Conn, End, Many, Pub, Recv, Server, Snap, Sub
-from natslab.tape.observations import library, mappings
-from natslab.tape.observations.context import Context, credit, remember
+from natslab.tape.observations import library, mappings, misses
+from natslab.tape.observations.context import MAX_ENTRIES, Context, credit, remember
 from natslab.tape.observations.core_context import Message
 from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.observation import MAX_SAMPLES, Handlers, Observation, clip, quote
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE
+
+MAX_UNFINISHED = 5_000  # older messages whose trace or request has not ended
 
 _INBOXES = ("_INBOX", "_R_.")
 
@@ -43,6 +46,11 @@ def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
     request, text = context.messages.get(context.inboxes.get(event.subject, "")), quote(event.payload)
     is_reply = request is not None or (event.subject.startswith(_INBOXES) and not event.timeout)
     message = Message(event.client, event.subject, text, event.timeout, is_reply, event.t)
+    message.open_ends = event.traced + bool(event.timeout)
+    if len(context.messages) >= MAX_ENTRIES:
+        oldest_id, oldest = next(iter(context.messages.items()))
+        if oldest.open_ends > 0:
+            remember(context.unfinished, oldest_id, oldest, MAX_UNFINISHED)
     remember(context.messages, event.id, message)
     if event.reply:
         remember(context.inboxes, event.reply, event.id)
@@ -98,7 +106,8 @@ def on_server(context: Context, event: Server) -> Iterator[Observation]:
 
 def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
     """Record a client's account."""
-    remember(context.client_accounts, event.client, event.account)
+    if event.account or event.state == "open":
+        remember(context.client_accounts, event.client, event.account)
     yield from ()
 
 
@@ -145,8 +154,13 @@ def on_many(context: Context, event: Many) -> Iterator[Observation]:
 
 def on_end(context: Context, event: End) -> Iterator[Observation]:
     """Observe that a message has reached nobody, or that a request has failed."""
-    message = context.messages.get(event.id)
-    if message is None or event.outcome in ("delivered", "answered", "refused"):
+    message = context.messages.get(event.id) or context.unfinished.get(event.id)
+    if message is None:
+        return
+    message.open_ends -= 1
+    if message.open_ends <= 0:
+        context.unfinished.pop(event.id, None)
+    if event.outcome in ("delivered", "answered", "refused"):
         return
     if message.is_reply and event.outcome != "no responders":
         return
@@ -163,7 +177,7 @@ def on_end(context: Context, event: End) -> Iterator[Observation]:
             return
         observation.kind, observation.payloads = "not delivered", (message.payload,)
         if not observation.reason:
-            observation.reason, observation.others = _explain_no_receiver(context, message)
+            _add_cause_of_miss(context, message, observation)
     elif event.outcome == "error":
         observation.kind, observation.reason, observation.evidence = "error reply", "error", event.error
     elif event.outcome == "no responders":
@@ -182,20 +196,29 @@ def on_end(context: Context, event: End) -> Iterator[Observation]:
     yield observation
 
 
-def _explain_no_receiver(context: Context, message: Message) -> tuple[str, tuple[str, ...]]:
-    """Return the reason why a message reached nobody, and any client that it names; "" if one listened."""
-    gone, account = "", context.client_accounts.get(message.client)
+def _add_cause_of_miss(context: Context, message: Message, observation: Observation) -> None:
+    """Add to an observation why its message reached nobody, as far as the recent subscriptions show."""
+    interests = []
     for pattern, (client, is_open) in context.subscribers.items():
         opened, changed = context.spans[pattern]
-        is_other_account = account and context.client_accounts.get(client, account) != account
-        if opened > message.t or is_other_account or not matches(pattern, message.subject):
-            continue
-        has_left = client in context.absent and client != message.client
-        if not has_left and (is_open or changed > message.t):
-            return "", ()
-        if not pattern.startswith(("*", ">")):  # a tap on everything was not the intended receiver
-            gone = client
-    return ("subscriber gone", (gone,)) if gone else ("not kept", ())
+        closed = math.inf if is_open else changed
+        if client in context.absent and client != message.client:
+            closed = opened
+        # A tap on everything was not the intended receiver.
+        if opened <= message.t and (closed > message.t or not pattern.startswith(("*", ">"))):
+            account = context.client_accounts.get(client, "")
+            interests.append(misses.Interest(client, pattern, account, -math.inf, closed, -math.inf))
+    account = context.client_accounts.get(message.client, "")
+    if any(matches(source, message.subject) for rules in context.mappings.values() for source in rules):
+        return  # only its trace has the subject by which it was routed
+    undelivered = misses.Undelivered(message.client, account, message.subject, message.t, message.t)
+    miss = misses.explain_miss(undelivered, interests)
+    if miss and miss.topic == "ended" and miss.interest:
+        observation.reason, observation.others = "subscriber gone", (miss.interest.client,)
+    elif miss:
+        observation.reason, observation.evidence = "stated", miss.brief.removesuffix(".")
+    elif not any(matches(each.pattern, message.subject) for each in interests):
+        observation.reason = "not kept"
 
 
 def on_violation(_: Context, event: Snap) -> Iterator[Observation]:

@@ -6,19 +6,32 @@ may be meant to receive nothing, so it counts as a loss only if nobody received 
 
 from __future__ import annotations
 
-from natslab._util.subjects import has_empty_token
-from natslab._util.text import closest, join_names, natural_key
+from natslab._util.text import join_names, natural_key
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
-from natslab.views._accounts import client_account
+from natslab.views._shares import format_count
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
 from natslab.views.routing.journey import split_by_server
+from natslab.views.routing.misses import explain_miss
 from natslab.views.routing.state import LINKS, Message
 from natslab.views.routing.verdicts import Verdict, build_verdicts
 
-TYPO_CUTOFF = 0.85  # similarity (0 to 1) at which a subject counts as a misspelling
+#: The topic of a miss -> what to do about it
+_ADVICE = {
+    "invalid subject": "Check how the publisher builds the subject.",
+    "mapped": "Subscribe to the new subject, or change the mapping.",
+    "other account": (
+        "Connect both clients to the same account, or export the subject from one account and import it "
+        "into the other."
+    ),
+    "late subscriber": "Subscribe, and flush that connection, before publishing. Core NATS stores nothing.",
+    "ended": "Keep the subscription open while messages are published, or capture the subject in a stream.",
+    "limit": "Subscribe without a limit, or capture the subject in a stream.",
+    "mismatch": "If they should match, change one of them: * matches one token, and a final > one or more.",
+}
+_NO_CAUSE = "A core message reaches only the subscriptions that match it at that moment, and is not stored."
 
 
 def case_of(state: State) -> Case | None:
@@ -67,7 +80,8 @@ def _diagnose_traced(state: State, message: Message) -> Case:
             case.columns.append(Column(egress.client, "silent", egress.place, egress.via))
         case.gap = f"{short_name(egress.client)} has not sent a trace"
     if len(message.hops) >= state.most_hops:
-        case.gap = "its trace is too long to store"
+        if not _add_unlisted(state, case, message):
+            case.gap = "its trace is too long to store"
     elif message.id in state.pending:
         case.gap = case.gap or "its trace is not complete yet"
     if not case.gap and not message.error and not message.lost:
@@ -76,6 +90,22 @@ def _diagnose_traced(state: State, message: Message) -> Case:
         case.publisher_outcome = "received no error"
     case.columns = [c for root in case.columns if not root.parent for c in _order_columns(case, root)]
     return case
+
+
+def _add_unlisted(state: State, case: Case, message: Message) -> bool:
+    """Add the receivers that a truncated trace leaves out, and return whether all of them are known."""
+    verdicts = build_verdicts(state, message, list(state.subs.values()))
+    for v in verdicts:
+        if v.has_received and v.hop is None:
+            _place_listener(state, case, Listener(v.sub.client, "delivered", "received it"))
+    is_complete = sum(v.has_received for v in verdicts) == message.deliveries and not state.is_attached
+    for column in case.columns:
+        if (finding := column.findings.get("interest")) and finding.verdict == "cleared":
+            count = format_count(
+                len({each.name for each in column.listeners}), "recipient", is_partial=not is_complete
+            )
+            column.findings["interest"] = finding._replace(words=f"for {count}")
+    return is_complete
 
 
 def _order_columns(case: Case, column: Column) -> list[Column]:
@@ -197,8 +227,7 @@ def _explain_absent(state: State, case: Case, message: Message) -> None:
     an unknown one.
     """
     subs = [sub for sub in state.subs.values() if not state.hides(sub.subject)]
-    absent = [v for v in build_verdicts(state, message, subs) if v.hop is None]
-    end, step = case.columns[-1], message.mapping
+    absent = [v for v in build_verdicts(state, message, subs) if not (v.hop or v.has_received)]
     served = {hop.queue for hop in message.hops if hop.queue}
     visited = {column.server for column in case.columns}
     visited |= {hop.client for hop in message.hops if hop.via in LINKS and hop.error}  # has its own loss
@@ -210,37 +239,16 @@ def _explain_absent(state: State, case: Case, message: Message) -> None:
             continue  # it may have unsubscribed since the last report
         elif v.matched and server and server not in visited and v.sub.queue not in served:
             _blame_unreached(state, case, message, v, server)
-    for v in absent:
-        name, unexplained = short_name(v.sub.client), not case.copies and not case.losses
-        if v.account:
-            caption = f"in account {v.account}"
-            home = message.hops[0].account
-            evidence = (
-                f"The message was published in account {home}, but {name} subscribes in account {v.account}."
-            )
-            advice = (
-                "Connect both clients to the same account, or export the subject from one account and "
-                "import it into the other."
-            )
-            loss = Loss(end.server, "account", f"{name} is in another account", evidence, advice)
-            finding = "does not enter", v.account
-        elif step and v.existed and not v.matched and matches(v.sub.subject, case.subject):
-            caption = "on the old subject"
-            evidence = (
-                f"The message was mapped to {message.subject}, but {name} subscribes to {v.sub.subject}."
-            )
-            advice = "Subscribe to the new subject, or change the mapping."
-            loss = Loss(step.place, "mapping", "a mapping changed its subject", evidence, advice)
-            finding = "mapped to", message.subject
-        else:
-            continue
-        _place_listener(state, case, Listener(v.sub.client, "lost" if unexplained else "passed", caption))
-        if unexplained:
-            case.add_loss(loss, *finding)
-    if any(v.unknown for v in absent):
+    if any(v.unknown and not v.is_traced for v in absent):
         case.gap = "traces do not include MQTT clients"
     elif not case.copies and not case.losses:
-        _blame_no_interest(state, case, message, absent)
+        _blame_miss(state, case, message, absent)
+    placed = {listener.name for column in case.columns for listener in column.listeners}
+    for v in (v for v in absent if v.sub.client not in placed):
+        if v.account:
+            _place_listener(state, case, Listener(v.sub.client, "passed", f"in account {v.account}"))
+        elif message.mapping and v.existed and not v.matched and matches(v.sub.subject, case.subject):
+            _place_listener(state, case, Listener(v.sub.client, "passed", "on the old subject"))
     for column in case.columns:
         if column.status == "told":
             column.findings.setdefault(
@@ -297,42 +305,36 @@ def _blame_unreached(state: State, case: Case, message: Message, verdict: Verdic
     column.listeners.append(Listener(verdict.sub.client, "passed", "not delivered"))
 
 
-def _blame_no_interest(state: State, case: Case, message: Message, absent: list[Verdict]) -> None:
-    """Add a loss for a message that matched no subscription.
-
-    A former, similarly spelled or later subscriber, if there is one, is added as a listener.
-    """
-    subject = message.subject
-    home = client_account(state, message.publisher)
-    absent = [v for v in absent if client_account(state, v.sub.client) == home]
-    left = [end for end in state.left if end.n < message.n and client_account(state, end.client) == home]
-    ended = [end for end in left if matches(end.subject, subject)]
-    late = [v.sub for v in absent if not v.existed and matches(v.sub.subject, subject)]
-    by_subject = {v.sub.subject.lower(): v.sub for v in absent if v.existed and not v.matched}
-    reason, evidence = "there were no subscribers", f"No subscription matched {subject}."
-    advice = (
-        "Core NATS does not store messages. Subscribe before publishing, or capture the subject in a stream."
-    )
-    if has_empty_token(subject):
-        reason, advice = "its subject has an empty token", "Check how the publisher builds the subject."
-    elif unflushed := next((v.sub.client for v in absent if v.unflushed), ""):
-        reason = f"the SUB from {short_name(unflushed)} had not arrived"
-        advice = "A client buffers its SUB. Call flush() after subscribing, before another client publishes."
-        _place_listener(state, case, Listener(unflushed, "lost", "not flushed"))
-    elif not state.is_attached and (missed := next((v for v in absent if v.differs), None)):
-        case.gap = f"{short_name(missed.sub.client)} was subscribed, but is not in the trace"
+def _blame_miss(state: State, case: Case, message: Message, absent: list[Verdict]) -> None:
+    """Add the loss of a message that reached nobody, and as a listener the client that its cause names."""
+    miss, server = explain_miss(state, message, absent), case.columns[-1].server
+    if miss is None or (miss.topic == "mapped" and not miss.interest):
+        if not state.is_attached and (missed := next((v for v in absent if v.matched), None)):
+            case.gap = f"{short_name(missed.sub.client)} was subscribed, but is not in the trace"
+            return
+        evidence = f"No subscription matched {message.subject}."
+        loss = Loss(server, "interest", "there were no subscribers", evidence, _NO_CAUSE)
+        case.add_loss(loss, "no subscriber for", message.subject)
         return
-    elif ended:
-        reason = f"{short_name(ended[-1].client)} {ended[-1].how}"
-        evidence += f" {ended[-1].client} was subscribed to {ended[-1].subject} earlier."
-        _place_listener(state, case, Listener(ended[-1].client, "lost", ended[-1].how))
-    elif nearest := closest(subject.lower(), by_subject, TYPO_CUTOFF):
-        sub = by_subject[nearest]
-        evidence += f" The closest is {sub.client}'s subscription to {sub.subject}."
-        advice = "If you meant that subject, check both for a typo."
-        _place_listener(state, case, Listener(sub.client, "passed", f"subscribed to {sub.subject}"))
-    elif late and not state.is_attached:
-        _place_listener(state, case, Listener(late[0].client, "passed", "subscribed later"))
-    case.add_loss(
-        Loss(case.columns[-1].server, "interest", reason, evidence, advice), "no subscriber for", subject
-    )
+    interest = miss.interest
+    suspect: Suspect = "interest"
+    finding, evidence = ("no subscriber for", message.subject), miss.cause
+    if interest is not None:
+        listener = Listener(interest.client, "lost", "no longer subscribed")
+        if miss.topic == "mapped" and message.mapping:
+            suspect, server, finding = "mapping", message.mapping.place, ("mapped to", message.subject)
+            evidence += f" {interest.client} subscribes to {interest.pattern}."
+            listener = listener._replace(words="on the old subject")
+        elif miss.topic == "other account":
+            suspect, finding = "account", ("does not enter", interest.account)
+            listener = listener._replace(words=f"in account {interest.account}")
+        elif miss.topic == "mismatch":
+            listener = Listener(interest.client, "passed", f"subscribed to {interest.pattern}")
+        elif miss.topic == "denied":
+            suspect, listener = "permission", listener._replace(words="not delivered")
+        elif miss.topic == "late subscriber" and interest.opened < message.n:
+            listener = listener._replace(words="not flushed")
+        elif miss.topic == "late subscriber":
+            listener = Listener(interest.client, "passed", "subscribed later")
+        _place_listener(state, case, listener)
+    case.add_loss(Loss(server, suspect, miss.clause, evidence, _ADVICE.get(miss.topic, _NO_CAUSE)), *finding)

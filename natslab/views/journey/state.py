@@ -8,16 +8,7 @@ from natslab.tape.event import Conn, Event, Link, Pub, Snap, Store, Sub
 from natslab.tape.permissions import Violation
 from natslab.views import routing
 
-MAX_HISTORY = 200  # link changes, ended subscriptions and violations that are kept
-
-
-class EndedSub(msgspec.Struct):
-    """A subscription that ended at event `n`; `how` is "had unsubscribed" or "was disconnected"."""
-
-    n: int
-    client: str
-    subject: str
-    how: str
+MAX_HISTORY = 200  # link changes and violations that are kept
 
 
 class Untraced(msgspec.Struct):
@@ -32,7 +23,6 @@ class State(routing.State, kw_only=True):
     """The state of the journey view; `of` filters by subject, as in the routing view."""
 
     wires: list[Link] = []
-    left: list[EndedSub] = []
     refusals: dict[str, str] = {}  # subscription key -> the error with which it was refused
     violations: list[Violation] = []
     untraced: Untraced | None = None  # the newest
@@ -53,9 +43,7 @@ def fold(state: State, event: Event) -> None:
             state.untraced.ack = event
     elif isinstance(event, Conn):
         _handle_connection(state, event)
-    elif isinstance(event, Sub) and event.state == "closed":
-        _record_ended(state, event, event.subject, "had unsubscribed")
-    elif isinstance(event, Sub):
+    elif isinstance(event, Sub) and event.state == "open":
         state.refusals.pop(f"sub/{event.client}/{event.sid}", None)
     elif isinstance(event, Link):
         state.wires = [*state.wires[-MAX_HISTORY:], event]
@@ -65,18 +53,10 @@ def fold(state: State, event: Event) -> None:
 
 
 def _handle_connection(state: State, event: Conn) -> None:
-    """Record a disconnected client's subscriptions as ended, and any permission violation it reports.
+    """Record the permission violation that a connection reports, if any.
 
-    A violation goes to the untraced publish or to `state.refusals`, which drops unknown subscriptions. A new
-    client clears the ended subscriptions of an earlier one with its name.
+    It goes to the untraced publish or to `state.refusals`, which drops unknown subscriptions.
     """
-    if event.state != "open":
-        for sub in state.subs.values():
-            if sub.client == event.client and sub.open:
-                _record_ended(state, event, sub.subject, "was disconnected")
-    elif event.client not in state.places:
-        # A new client with the same name: the old one's subscriptions say nothing about it.
-        state.left = [ended for ended in state.left if ended.client != event.client]
     error, last = event.why.lower(), state.untraced  # nats-py lowercases the server's error
     if "permissions violation" not in error:
         return
@@ -86,9 +66,3 @@ def _handle_connection(state: State, event: Conn) -> None:
     for sub in state.subs.values():
         if sub.client == event.client and f'subscription to "{sub.subject.lower()}"' in error:
             state.refusals[sub.key] = event.why
-
-
-def _record_ended(state: State, event: Conn | Sub, subject: str, how: str) -> None:
-    """Append an ended subscription to `state.left` unless its subject is hidden; drop the oldest if full."""
-    if not state.hides(subject):
-        state.left = [*state.left[-MAX_HISTORY:], EndedSub(event.n, event.client, subject, how)]

@@ -14,7 +14,7 @@ For lessons:
     state.groups["workers"].chi2, .p     chi-squared of the shares, and its p-value
     state.groups["workers"].fair         True, False, or None: too few to judge
     state.shares                         {"workers": {"w1": 17, ...}}
-    state.plain                          {"audit": 48}             copies for plain subscribers
+    state.plain                          {"audit": 48}             messages of plain subscribers
     state.twice                          messages that more than one group handled
 """
 

@@ -13,6 +13,7 @@ from natslab.tape.subject import overlaps
 from natslab.views._accounts import client_account, has_interest
 from natslab.views._consumers import Receipt
 from natslab.views._contract import fold_common
+from natslab.views._shares import list_subjects
 from natslab.views.queue.groups import (
     cancel_namesake,
     ensure_consumer_group,
@@ -41,6 +42,8 @@ from natslab.views.queue.state import (
     member_clusters,
     overlaps_group,
 )
+
+MIN_BRICKS = 24  # that a lane keeps, however many lanes there are
 
 
 def fold(state: State, event: Event) -> None:
@@ -92,11 +95,10 @@ def _is_wanted(state: State, queue: str, pattern: str) -> bool:
 def _on_receipt(state: State, receipt: Receipt, event: Event) -> None:
     """Count a consumer's deliveries in the lane of their client, unless the filters exclude the consumer."""
     consumer, _, count = receipt
-    patterns = [*state.consumers.patterns(consumer), consumer.deliver_subject]
-    is_named = consumer.name in state.of or consumer.stream in state.of
-    is_wanted = any(_is_wanted(state, consumer.deliver_group, pattern) for pattern in patterns if pattern)
-    if not is_named and (consumer.reads_bucket or not is_wanted):
-        return
+    if consumer.name not in state.of and consumer.stream not in state.of:
+        patterns = filter(None, [*state.consumers.patterns(consumer), consumer.deliver_subject])
+        if consumer.reads_bucket or not any(_is_wanted(state, consumer.deliver_group, p) for p in patterns):
+            return
     group, lane = _join_consumer(state, receipt, event.t)
     if not count:
         return
@@ -145,7 +147,7 @@ def _join_consumer(state: State, receipt: Receipt, t: float) -> tuple[Group, Lan
         return group, known
     lane = known if known and -1 in known.subs else _ensure_lane(group.lanes, inbox.client, patterns[0])
     lane.subs, lane.patterns, lane.is_external = {sid: patterns[0]}, list(patterns), inbox.is_external
-    lane.gone, lane.opened, lane.closed = "", t, math.inf
+    _revive(lane, t)
     _evict_lane(group)
     if not count:
         state.change.record("joined" if consumer.deliver_group else "shared", lane.label, t)
@@ -185,7 +187,6 @@ def _on_sub(state: State, event: Sub) -> None:
         lane = _ensure_lane(group.lanes, event.client, event.subject)
         if len(group.lanes) > before:
             lane.joined_after = group.seen
-            _evict_lane(group)
     else:
         return
     if group is not None or overlaps_group(state, event.client, [event.subject]):
@@ -196,8 +197,10 @@ def _on_sub(state: State, event: Sub) -> None:
     if event.subject not in lane.patterns:
         lane.patterns = [*lane.patterns[-9:], event.subject]
     if lane.gone or lane.opened == 0:
-        lane.opened, lane.closed = event.t, math.inf
-    lane.gone, lane.is_external = "", event.source == "monitor" or event.client in state.external_clients
+        _revive(lane, event.t)
+    lane.is_external = event.source == "monitor" or event.client in state.external_clients
+    if group is not None:
+        _evict_lane(group)
     if group is not None and not group.spans_leafnodes:
         clusters = member_clusters(state, group)
         group.spans_leafnodes = len(clusters) > 1 and any(home in state.clusters for home in clusters)
@@ -205,6 +208,11 @@ def _on_sub(state: State, event: Sub) -> None:
             _reset_expected(group)
     if group is not None and (lane.is_external or group.had_external_member):
         _mark_mixed(group)
+
+
+def _revive(lane: Lane, t: float) -> None:
+    """Record that a lane's client is subscribed from time `t` on. What it lost before stays lost."""
+    lane.gone, lane.opened, lane.closed, lane.unlisted = "", t, math.inf, 0
 
 
 def _mark_mixed(group: Group) -> None:
@@ -238,14 +246,16 @@ def _ensure_lane(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
 def _evict_lane(group: Group) -> None:
     """Drop one departed member if the group has more than MAX_LANES, preferring one that got nothing.
 
-    Its messages are subtracted from `group.total`.
+    The group keeps its counts.
     """
     if len(group.lanes) <= MAX_LANES:
         return
     gone = [lane for lane in group.lanes.values() if not lane.alive]
     if gone:
         first = min(gone, key=lambda lane: lane.count > 0)
-        group.total -= first.count
+        group.evicted += first.count > 0
+        group.evicted_count += first.count
+        group.evicted_lost += first.lost
         del group.lanes[first.label]
 
 
@@ -266,7 +276,7 @@ def _on_conn(state: State, event: Conn) -> None:
             continue
         if event.state == "open":
             if lane.gone == "lost" and lane.subs:
-                lane.gone, lane.opened, lane.closed = "", event.t, math.inf
+                _revive(lane, event.t)
                 if group is not None:
                     state.change.record("joined", lane.label, event.t)
         elif not lane.gone:
@@ -287,6 +297,7 @@ def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: fl
         state.change.record("left", lane.label, t)
     if group is not None:
         lane.left_after = group.seen
+    lane.lost += lane.unlisted
     for brick in lane.bricks:
         if brick.state == "way":
             _mark_lost(lane, brick)
@@ -377,7 +388,7 @@ def _on_recv(state: State, event: Recv) -> None:
     """Count a received message and record its brick in the lane of the member or plain subscriber.
 
     A member's delivery also updates its group's total and expected shares. Unknown receivers are ignored, as
-    are plain copies that are duplicates or concern no group.
+    are plain copies that are duplicates.
     """
     if state.consumers.find(event.client, event.sid):
         return  # its Deliver event follows
@@ -386,11 +397,11 @@ def _on_recv(state: State, event: Recv) -> None:
         lane = _find_lane(state.copies, event.client, event.sid)
         if lane is None or _is_internal(event.subject):
             return
-        wanted = overlaps_group(state, event.client, [event.subject])
-        if event.reply.startswith("$JS.ACK.") or (message is None and (event.id or not wanted)):
+        if event.status or event.reply.startswith("$JS.ACK."):
             return
-        if any(brick.id == event.id for brick in lane.bricks):
+        if event.id and any(brick.id == event.id for brick in lane.bricks):
             return
+        lane.has_copy |= message is not None
         lane.count += 1
         n = min(d.n for d in message.due.values()) if message and message.due else 0
         _insert_brick(
@@ -441,7 +452,7 @@ def _on_hop(state: State, event: Hop) -> None:
         return
     lane = alive[0] if alive else lanes[-1]
     if lane.is_external and lane.gone:
-        lane.gone, lane.opened, lane.closed = "", event.t, math.inf
+        _revive(lane, event.t)
     status = "here" if lane.is_external and not event.error else "way"
     _record_delivery(state, group, lane, event.id, event.subject or message.subject, event.t, status)
     if event.error or lane.gone:
@@ -459,7 +470,10 @@ def _record_delivery(
     received, undoing a loss. An unknown message `id` is numbered and added to `state.messages`.
     """
     message = state.messages.get(id) if id else None
-    if message is None and id:
+    brick = next((b for b in reversed(lane.bricks) if b.id == id), None) if id else None
+    if id and brick is None and status == "here" and _land_unlisted(lane, 1):
+        return  # a client reports its messages in order, so it is the oldest in flight
+    if message is None and id and brick is None:
         # Published before the group was known here, or mapped from another subject.
         message = Message(id, "", subject, t, {})
         _remember(state, message)
@@ -471,7 +485,6 @@ def _record_delivery(
         lane.count += 1
         _insert_brick(state, lane, Brick(id, due.n, status, message.t if message else t, t))
         return
-    brick = next((b for b in reversed(lane.bricks) if id and b.id == id), None)
     if brick is not None:
         if status == "here" and brick.state != "here":
             if brick.state == "lost":
@@ -512,6 +525,14 @@ def _record_delivery(
     _insert_brick(state, lane, Brick(key, due.n, status, message.t if message else t, t))
 
 
+def _land_unlisted(lane: Lane, count: int) -> int:
+    """Record that up to `count` of the messages in flight without a brick have arrived; return how many."""
+    landed = min(count, lane.unlisted)
+    lane.unlisted -= landed
+    lane.lost -= landed if lane.gone else 0
+    return landed
+
+
 def _take_back(lane: Lane, id: str) -> None:
     """Remove a message that only a trace has credited to a lane from its count, bricks and losses."""
     lane.count -= 1
@@ -525,13 +546,18 @@ def _take_back(lane: Lane, id: str) -> None:
 def _absorb_in_flight(state: State, group: Group, event: Many) -> int:
     """Take back the traced messages in flight that a client's batch may include, and return their number."""
     lanes = [lane for lane in group.lanes.values() if lane.client == event.client]
-    in_flight = [(lane, b.id) for lane in lanes for b in lane.bricks if b.state == "way"][: event.count]
+    unlisted = 0
+    for lane in lanes:
+        landed = _land_unlisted(lane, event.count - unlisted)
+        lane.count, group.total, unlisted = lane.count - landed, group.total - landed, unlisted + landed
+    in_flight = [(lane, b.id) for lane in lanes for b in lane.bricks if b.state == "way"]
+    del in_flight[event.count - unlisted :]
     for lane, id in in_flight:
         _take_back(lane, id)
         group.total -= 1
         if id in state.messages and (due := state.messages[id].due.get(group.name)):
             due.to = ""
-    return len(in_flight)
+    return unlisted + len(in_flight)
 
 
 def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
@@ -540,10 +566,12 @@ def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
     while at and brick.n and lane.bricks[at - 1].n > brick.n:
         at -= 1
     lane.bricks.insert(at, brick)
-    lanes = len(state.copies) + sum(len(group.lanes) for group in state.groups.values())
-    limit = max(24, min(160, MAX_BRICKS // (1 + lanes)))
-    if len(lane.bricks) > limit:
-        del lane.bricks[: len(lane.bricks) - limit]
+    if len(lane.bricks) <= MIN_BRICKS:
+        return
+    lanes = len(state.copies) + sum([len(group.lanes) for group in state.groups.values()])
+    excess = max(0, len(lane.bricks) - max(MIN_BRICKS, min(160, MAX_BRICKS // (1 + lanes))))
+    lane.unlisted += sum(each.state == "way" for each in lane.bricks[:excess])
+    del lane.bricks[:excess]
 
 
 def _on_many(state: State, event: Many) -> None:
@@ -555,6 +583,10 @@ def _on_many(state: State, event: Many) -> None:
     if event.count <= 0 or _is_internal(event.subject):
         return
     if event.way == "pub":
+        subject, *others = list_subjects(event)
+        if others or _is_internal(subject):
+            return  # only the receivers can tell how many were for a group
+        event = replace(event, subject=subject)
         if groups := len(_issue(state, event, event.count)):
             _count_published(state, event.client, event.subject, event.count)
             state.twice += event.count if groups > 1 else 0
@@ -574,7 +606,7 @@ def _on_many(state: State, event: Many) -> None:
             target.last = max(target.last, event.t)
     else:
         lane = _find_lane(state.copies, event.client, event.sid)
-        if lane and overlaps_group(state, event.client, [event.subject]):
+        if lane:
             lane.count += event.count
             lane.bulk += event.count
 
@@ -669,6 +701,8 @@ def _on_drop(state: State, event: Drop) -> None:
 
 def _find_lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
     """Return the client's lane that has or had subscription `sid`, else its newest lane, else None."""
+    if (lane := lanes.get(client)) and lane.client == client and sid in lane.subs:
+        return lane  # the usual case
     own = (lane for lane in reversed(lanes.values()) if lane.client == client)
     return max(own, key=lambda lane: (sid in lane.subs, sid in lane.ended), default=None)
 

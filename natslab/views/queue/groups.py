@@ -59,7 +59,13 @@ def join_group(state: State, client: str, queue: str, pattern: str) -> Group:
 
 def ensure_consumer_group(state: State, consumer: Consumer) -> Group:
     """Return the group of a consumer's clients. A new one is called by its deliver group, or its name."""
-    group = next((group for group in state.groups.values() if group.consumer == consumer.key), None)
+    key = consumer.key
+    group = next(
+        (group for group in state.groups.values() if group.consumer == key and not group.is_replaced), None
+    )
+    if group is not None and group.life != consumer.life:
+        _retire(state, group)
+        group = None
     if group is None:
         _evict_group(state)
         name, account = consumer.deliver_group or consumer.name, stream_account(state, consumer.stream)
@@ -68,8 +74,20 @@ def ensure_consumer_group(state: State, consumer: Consumer) -> Group:
                 f"{name} ({consumer.stream if name == consumer.name else consumer.name})", state.groups
             )
         account = "" if account == state.default_account else account
-        group = state.groups[name] = Group(name, account, consumer=consumer.key)
+        group = state.groups[name] = Group(name, account, consumer=key, life=consumer.life)
     return group
+
+
+def _retire(state: State, group: Group) -> None:
+    """Rename the group of a deleted consumer, whose name a new one has taken, and end its memberships."""
+    name = _unused_name(f"{group.name} (earlier)", state.groups)
+    for message in state.messages.values():
+        if group.name in message.due:
+            message.due[name] = message.due.pop(group.name)
+    state.groups[name] = state.groups.pop(group.name)
+    group.name, group.is_replaced = name, True
+    for lane in group.lanes.values():
+        lane.subs, lane.gone, lane.left_after = {}, lane.gone or "left", lane.left_after or group.seen
 
 
 def _evict_group(state: State) -> None:
@@ -79,6 +97,7 @@ def _evict_group(state: State) -> None:
     empty = (name for name, g in state.groups.items() if not any(map(_open_patterns, g.lanes.values())))
     if name := next(empty, ""):
         del state.groups[name]
+        state.evicted_groups += 1
         for message in state.messages.values():
             message.due.pop(name, None)
 
@@ -206,6 +225,9 @@ def _merge(state: State, group: Group, other: Group) -> None:
     group.total += other.total
     group.bulk += other.bulk
     group.missed += other.missed
+    group.evicted += other.evicted
+    group.evicted_count += other.evicted_count
+    group.evicted_lost += other.evicted_lost
     group.had_external_member |= other.had_external_member
     group.spans_leafnodes |= other.spans_leafnodes
     group.shrunk |= other.shrunk

@@ -25,7 +25,7 @@ from natslab.views.queue.plan import (
     split_groups,
     split_lanes,
 )
-from natslab.views.queue.state import Brick, Group, Lane, State, iter_lanes, plain_lanes
+from natslab.views.queue.state import Brick, Group, Lane, State, gets_all, iter_lanes, plain_lanes
 from natslab.views.queue.summary import (
     departure_verb,
     describe_fairness,
@@ -128,7 +128,7 @@ class Lanes:
     def draw_plain_lane(self, lane: Lane, y: float) -> list[Mark]:
         """Return the marks of a plain subscriber: a thin brick per copy, or a comb if there are too many."""
         x0 = self.plan.x0
-        text = "receives all" if not lane.gone else "left"
+        text = "left" if lane.gone else "receives all" if gets_all(self.state, lane) else "own copies"
         taken = text_width(format_int(lane.count), "t20 w6") + text_width(text, "t12")
         available = self.plan.at.end - x0 - 24 - taken
         got = pluralize(lane.count, "message")

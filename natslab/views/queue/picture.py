@@ -21,7 +21,7 @@ from natslab.views.queue.plan import (
     split_groups,
     split_lanes,
 )
-from natslab.views.queue.state import Brick, Lane, Message, State, iter_lanes, publishes_to
+from natslab.views.queue.state import MAX_CLIENTS, Brick, Lane, Message, State, iter_lanes, publishes_to
 from natslab.views.queue.summary import describe, describe_simply
 
 TITLE = "Queue group"
@@ -164,13 +164,13 @@ class _Canvas:
             title += f", most recently to {short_name(subject, 80)}."
             if publisher.is_stream:
                 title = f"Consumers deliver the messages of stream {short_name(publisher.client)}."
-            marks.add(pen.group(title, state={"messages": publisher.count}))
+            record = self.state.ledger.streams.get(publisher.client) if publisher.is_stream else None
+            marks.add(pen.group(title, state={"messages": record.messages if record else publisher.count}))
             self.bottom = max(self.bottom, port_y + 40)
         if len(publishers) > MAX_PUBLISHERS:
             last = y + MAX_PUBLISHERS * PUBLISHER_PITCH - 12
-            marks.label(
-                "more/publishers", 24, last, f"and {len(publishers) - MAX_PUBLISHERS} more", "t12 ink3"
-            )
+            more = f"{len(publishers) - MAX_PUBLISHERS}{'+' * (len(publishers) >= MAX_CLIENTS)}"
+            marks.label("more/publishers", 24, last, f"and {more} more", "t12 ink3")
             self.bottom = max(self.bottom, last + 24)
         return marks.marks
 
@@ -272,6 +272,7 @@ class _Canvas:
         lanes = [lane for _, lane in iter_lanes(self.state) if lane.count]
         lost = sum(lane.lost for lane in lanes)
         in_flight = sum(brick.state == "way" for lane in lanes for brick in lane.bricks)
+        in_flight += sum(lane.unlisted for lane in lanes if not lane.gone)
         delivered = sum(lane.count for lane in lanes) - lost - in_flight
         entries = [Legend("flight fill", "square", "delivered", delivered)] if delivered else []
         if in_flight:

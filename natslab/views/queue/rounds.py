@@ -22,7 +22,7 @@ def describe_shares(group: Group) -> str:
     """Return a sentence on the members' shares of the round; "" if it has all messages or at most one."""
     lanes = [lane for lane in group.lanes.values() if lane.alive or lane.count > lane.before]
     total = sum(lane.count - lane.before for lane in lanes)
-    if not 1 < total < group.total:
+    if not 1 < total < group.total or group.evicted:
         return ""
     shares = format_shares([(lane.label, lane.count - lane.before) for lane in lanes], "members")
     return first_short(f"Of the last {pluralize(total, 'message')}, {join_names(shares)}.", "")

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from natslab._util.subjects import covers
 from natslab.tape.subject import matches, overlaps
 from natslab.views._accounts import client_account, reaches
 from natslab.views._change import Change
@@ -16,7 +17,7 @@ from natslab.views._traffic.state import Traffic
 from natslab.views._unobserved import Unobserved
 
 # Limits on what is stored individually; counts are unbounded.
-MAX_BRICKS, MAX_MESSAGES, MAX_LANES, MAX_CLIENTS, MAX_PLACES = 2_000, 1_000, 200, 50, 2_000
+MAX_BRICKS, MAX_MESSAGES, MAX_LANES, MAX_CLIENTS, MAX_PLACES = 2_000, 1_000, 200, 2_000, 2_000
 MAX_GROUPS = 100  # above this, a new group replaces the oldest one without members
 MIN_EXPECTED = 5.0  # messages that a member must expect before fairness is tested
 P_UNFAIR = 0.001  # a p-value below this is called unfair
@@ -51,6 +52,8 @@ class Lane(msgspec.Struct, omit_defaults=True):
     mean: float = 0.0
     var: float = 0.0
     bricks: list[Brick] = []
+    unlisted: int = 0  # messages sent to it that it has not reported, and whose bricks were evicted
+    has_copy: bool = False  # plain subscriber: it got one of a group's messages
     bulk: int = 0  # how many of `count` were only counted in batches
     gone: str = ""  # left: unsubscribed | closed | lost: its connection
     joined_after: int = 0  # number of group messages before it joined
@@ -98,6 +101,11 @@ class Group(msgspec.Struct, omit_defaults=True):
     shrunk: bool = False  # a subscription has ended since the last publish, so it may have fallen apart
     unserved: int = 0  # messages for which the server knew no member, although a client had subscribed
     consumer: str = ""  # "STREAM/name", if the members are that consumer's clients; `queue` is then ""
+    life: int = 0  # of that consumer
+    is_replaced: bool = False  # another consumer has taken that one's name
+    evicted: int = 0  # departed members that no longer have a lane
+    evicted_count: int = 0  # their messages, which `total` includes
+    evicted_lost: int = 0
     redelivered: int = 0  # how many of `total` the consumer had delivered before
     has_twin: bool = False  # another consumer has delivered one of its messages too
     fanned_out: bool = False  # one delivery reached several of its subscribers
@@ -125,7 +133,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     @property
     def losses(self) -> int:
         """The total count of lost messages, including those without a number."""
-        return sum(lane.lost for lane in self.lanes.values())
+        return self.evicted_lost + sum(lane.lost for lane in self.lanes.values())
 
     @property
     def seen(self) -> int:
@@ -146,12 +154,12 @@ class Group(msgspec.Struct, omit_defaults=True):
     def p(self) -> float | None:
         """The p-value: the probability that a fair draw is at least this uneven.
 
-        None if there are too few messages, or a member is external or behind a leafnode. The degrees of
-        freedom are the mean of `chi2` in fair draws, the sum of var/mean: k - 1 if all k members were always
-        present. Uses the Wilson-Hilferty approximation.
+        None if there are too few messages, or a member is external, behind a leafnode or evicted. The
+        degrees of freedom are the mean of `chi2` in fair draws, the sum of var/mean: k - 1 if all k members
+        were always present. Uses the Wilson-Hilferty approximation.
         """
         lanes = self._testable_lanes()
-        if self.had_external_member or self.spans_leafnodes or not lanes:
+        if self.had_external_member or self.spans_leafnodes or self.evicted or not lanes:
             return None
         dof = sum(lane.var / lane.mean for lane in lanes)
         spread = 2 / (9 * dof)
@@ -199,6 +207,7 @@ class State(ViewState, kw_only=True):
 
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # counters of an attached NATS
     groups: dict[str, Group] = {}
+    evicted_groups: int = 0  # groups without members that have made room for others
     consumers: Consumers = msgspec.field(default_factory=Consumers)
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     copies: dict[str, Lane] = {}  # plain subscribers
@@ -218,7 +227,7 @@ class State(ViewState, kw_only=True):
 
     @property
     def plain(self) -> dict[str, int]:
-        """The number of copies of the groups' messages that each plain subscriber received."""
+        """The number of messages received by each plain subscriber that listens to the groups' subjects."""
         return {name: lane.count for name, lane in plain_lanes(self).items()}
 
 
@@ -260,8 +269,14 @@ def plain_lanes(state: State) -> dict[str, Lane]:
     return {
         name: lane
         for name, lane in state.copies.items()
-        if lane.bricks or ((lane.alive or lane.count) and overlaps_group(state, lane.client, lane.patterns))
+        if lane.has_copy or ((lane.alive or lane.count) and overlaps_group(state, lane.client, lane.patterns))
     }
+
+
+def gets_all(state: State, lane: Lane) -> bool:
+    """Return whether a plain subscriber's patterns, open or ended, cover all subjects of the groups."""
+    patterns = {pattern for group in state.groups.values() for pattern in group_patterns(group)}
+    return all(any(covers(own, pattern) for own in lane.patterns) for pattern in patterns)
 
 
 def overlaps_group(state: State, client: str, patterns: list[str]) -> bool:

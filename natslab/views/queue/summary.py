@@ -9,7 +9,12 @@ from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views._shares import format_shares
 from natslab.views._unobserved import REMEDY
-from natslab.views.queue.consumers import count_unattributed, describe_consumer, explain_consumers
+from natslab.views.queue.consumers import (
+    count_unattributed,
+    describe_consumer,
+    explain_consumers,
+    format_redelivered,
+)
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.groups import competes
 from natslab.views.queue.plan import MAX_PLAIN, split_groups, split_lanes
@@ -20,6 +25,7 @@ from natslab.views.queue.state import (
     Group,
     Lane,
     State,
+    gets_all,
     group_patterns,
     member_clusters,
     plain_lanes,
@@ -82,7 +88,7 @@ def describe(state: State) -> tuple[str, str]:
             "No queue group has been observed yet.",
             "A subscription without a queue name gets its own copy of every message.",
         )
-    sentence = _describe_group(groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
+    sentence = _describe_group(state, groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
     note = join_note(_notes(state, groups))
     return sentence, note
 
@@ -101,7 +107,7 @@ def describe_simply(state: State) -> tuple[str, str]:
     sentence, group = describe(state)[0], groups[0]
     if (
         len(groups) == 1
-        and not group.consumer
+        and not (group.consumer or group.evicted)
         and group.total > 1
         and (members := len(_notable_lanes(group))) > 1
     ):
@@ -126,11 +132,13 @@ def describe_simply(state: State) -> tuple[str, str]:
     return sentence, join_note([origin, *_notes(state, groups, fairness=False)])
 
 
-def _describe_group(group: Group) -> str:
+def _describe_group(state: State, group: Group) -> str:
     """Return the headline for a single group: how it shared its messages, and whether that was fair."""
     name, lanes, messages = short_name(group.name), _notable_lanes(group), pluralize(group.total, "message")
     if group.consumer:
-        return describe_consumer(group)
+        return describe_consumer(state, group)
+    if group.evicted:
+        return f"{format_int(len(lanes) + group.evicted)} members of {name} shared {messages}."
     if not group.total:
         k = len(group.alive)
         if group.issued or group.had_external_member:
@@ -181,12 +189,18 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
     """Return the headline for several groups, which says whether messages were handled more than once."""
     kinds = dict.fromkeys("consumer" if group.consumer else "group" for group in groups)
     lead = f"{spell_number(len(groups)).capitalize()} {' and '.join(f'{kind}s' for kind in kinds)}"
+    if state.evicted_groups:
+        return f"At least {lead.lower()} have existed; the busiest of the recent ones are shown."
     if len(groups) == len(kinds):
         lead = " and ".join(f"a {kind}" for kind in kinds).capitalize()
     named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"{'neither' if len(groups) == 2 else 'none'} has received a message yet."
+        if any(g.issued or g.had_external_member or count_unattributed(state, g) for g in groups):
+            end = "no delivery has been observed."
+    elif any(count_unattributed(state, g) for g in groups) and not state.twice:
+        end = "not every delivery was observed."
     elif len(handled) > 1 and all(g.issued == state.twice == g.total - g.losses for g in handled):
         times = "twice" if len(handled) == 2 else f"{spell_number(len(handled))} times"
         end = f"every message was handled {times}."
@@ -248,7 +262,7 @@ def _notes_on_several_groups(state: State, groups: list[Group]) -> Iterator[str]
 def _notes_on_losses(groups: list[Group], lanes: list[tuple[Group, Lane]]) -> Iterator[str]:
     """Yield a sentence on the messages that members lost, if there are any."""
     lossy = [(g, lane) for g, lane in lanes if lane.lost]
-    if len(lossy) == 1:
+    if len(lossy) == 1 and not any(g.evicted_lost for g in groups):
         yield _describe_loss(*lossy[0])
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
@@ -290,7 +304,7 @@ def _notes_on_undelivered(state: State, group: Group) -> Iterator[str]:
         amount = pluralize(group.unserved, "message")
         yield f"The server knew no member for {amount}; a SUB may not have reached it."
     if missing := _count_missing(state, group):
-        yield f"{format_int(missing)} of {pluralize(group.issued, 'message')} did not reach any member."
+        yield f"No member has reported {format_int(missing)} of {pluralize(group.issued, 'message')}."
 
 
 def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]) -> Iterator[str]:
@@ -342,7 +356,7 @@ def _describe_loss(group: Group, lane: Lane) -> str:
 
 
 def _count_missing(state: State, group: Group) -> int:
-    """Return how many messages were published to a batch-counted group but reached no member.
+    """Return how many messages were published to a batch-counted group, but no member has reported.
 
     Return 0 until a second after the last publish or arrival, and for groups with an external member.
     """
@@ -350,7 +364,7 @@ def _count_missing(state: State, group: Group) -> int:
         return 0  # the server's count for an external member may be outdated
     newest = state.messages.get(state.newest)
     latest = max(group.last, newest.t if newest else 0.0)
-    return group.issued - group.total if group.bulk and state.now > latest + 1 else 0
+    return max(0, group.issued - group.total) if group.bulk and state.now > latest + 1 else 0
 
 
 def table(state: State) -> Table:
@@ -367,7 +381,7 @@ def table(state: State) -> Table:
 
     groups, other_groups = split_groups(state)
     for group in groups:
-        name, k = group.name, len(_notable_lanes(group))
+        name, k = group.name, len(_notable_lanes(group)) + group.evicted
         lost = format_int(group.losses) if group.losses else ""
         members = f"{k} member{'' if k == 1 else 's'}"
         add_row(
@@ -390,17 +404,25 @@ def table(state: State) -> Table:
             lost = format_int(hidden) if hidden else ""
             total = format_int(sum(lane.count for lane in rest))
             add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", format_spread(rest))
+        if group.evicted:
+            lost = format_int(group.evicted_lost) if group.evicted_lost else ""
+            earlier = f"{format_int(group.evicted)} earlier"
+            add_row(f"hull/{name}", name, earlier, format_int(group.evicted_count), lost, "", "")
     if other_groups:
         total, label = format_int(sum(g.total for g in other_groups)), f"{len(other_groups)} more"
-        add_row("more-groups", label, "", total, "", "", f"of {len(state.groups)} groups")
+        add_row(
+            "more-groups",
+            label,
+            "",
+            total,
+            "",
+            "",
+            f"of {len(state.groups)} {'recent ' * bool(state.evicted_groups)}groups",
+        )
     lanes = list(plain_lanes(state).values())
     for lane in lanes[:MAX_PLAIN]:
-        # The server counts everything that an external subscription got, not only the groups' messages.
-        status = ", ".join(
-            s
-            for s in ("" if lane.is_external else "receives every message", _describe_member(state, lane))
-            if s
-        )
+        copies = "receives every message" if gets_all(state, lane) else "gets its own copies"
+        status = ", ".join(filter(None, ("" if lane.is_external else copies, _describe_member(state, lane))))
         add_row(
             f"plain/{lane.label}", "", lane.label, format_int(lane.count), format_losses(lane), "", status
         )
@@ -440,8 +462,8 @@ def _describe_member(state: State, lane: Lane) -> str:
 def describe_fairness(state: State, group: Group) -> str:
     """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
     parts = [f"consumer {short_name(group.consumer, 80)}"] if group.consumer else []
+    parts += [f"{format_redelivered(group)} redelivered"] * bool(group.redelivered)
     counts = {
-        "redelivered": group.redelivered,
         "more to unobserved clients": count_unattributed(state, group),
         "for which the server knew no member": group.unserved,
     }
@@ -457,7 +479,7 @@ def describe_fairness(state: State, group: Group) -> str:
         parts.append(f"{format_int(group.missed)} missed while the group had no members")
     if _count_missing(state, group):
         parts.append(
-            f"{format_int(_count_missing(state, group))} of {format_int(group.issued)} did not reach any "
+            f"{format_int(_count_missing(state, group))} of {format_int(group.issued)} not reported by any "
             "member"
         )
     return "; ".join(parts)

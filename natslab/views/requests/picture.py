@@ -247,7 +247,12 @@ class _Canvas:
             Legend("dead fill", "square", "no responders", count["no responders"]),
             Legend("dead fill", "square", "error reply", count["error"]),
             Legend("ink edge none", "square", "timed out", count["timeout"] + count["abandoned"]),
-            Legend("flight edge none", "ring", "waiting", count["waiting"]),
+            Legend(
+                "flight edge none",
+                "ring",
+                "no reply" if self.state.has_program else "waiting",
+                count["waiting"],
+            ),
             Legend("dead fill", "cross", "reply discarded", ignored),
         ]
         return [item for item in entries if item.count]

@@ -6,7 +6,7 @@ from collections import Counter
 
 import msgspec
 
-from natslab.tape.event import Conn, End, Event, Hop, Pub, Recv, Snap, Sub
+from natslab.tape.event import Conn, End, Event, Hop, Many, Pub, Recv, Snap, Sub
 from natslab.tape.reports import StreamReport, decode_report
 from natslab.tape.subject import matches
 from natslab.views._accounts import client_account, find_arrivals, stream_account
@@ -16,7 +16,8 @@ from natslab.views._unobserved import Unobserved
 
 MAX_REQUESTS = 50  # requests stored individually
 MAX_REPLIES = 50  # replies stored individually per request
-MAX_SUBS = 1_000  # open subscriptions tracked
+MAX_OPEN = 5_000  # older requests whose outcome is still awaited
+MAX_SUBS = 10_000  # open subscriptions tracked
 MAX_KINDS = 60  # (outcome, subject) pairs of older requests counted separately
 
 #: Prefixes of internal subjects, shown only if the view's filters name them.
@@ -62,6 +63,7 @@ class Request(msgspec.Struct, omit_defaults=True):
     refused: float = 0.0  # when the server's 503 arrived
     ended: float = 0.0
     outcome: str = "waiting"
+    is_cancelled: bool = False  # it was abandoned while its connection stayed open
     error: str = ""  # the responder's error text
     took: float = 0.0
     count: int = 0  # replies that the requester reported as accepted
@@ -90,12 +92,18 @@ class Request(msgspec.Struct, omit_defaults=True):
     @property
     def late(self) -> int:
         """The number of replies that came after the request had timed out."""
-        return self.fates.count("late") + (self.more if self.outcome == "timeout" else 0)
+        return self._ignored if self.outcome == "timeout" else 0
 
     @property
     def discarded(self) -> int:
         """The number of replies that came after the requester already had enough."""
-        return self.fates.count("discarded")
+        return 0 if self.outcome in ("timeout", "waiting") else self._ignored
+
+    @property
+    def _ignored(self) -> int:
+        if self.more:
+            return max(0, len(self.replies) + self.more - self.answers)
+        return len(self.replies) - self.fates.count("answer")
 
     @property
     def by(self) -> str:
@@ -126,6 +134,12 @@ class State(ViewState, kw_only=True):
     evicted_counts: dict[
         str, int
     ] = {}  # outcome and subject, joined by a newline -> number of evicted requests
+    evicted_open: dict[str, tuple[str, str]] = {}  # id of one that is waiting -> its requester and subject
+    evicted_answers: int = 0
+    evicted_late: int = 0
+    evicted_discarded: int = 0
+    requesters: dict[str, bool] = {}  # the clients that have sent a request
+    is_partial_count: bool = False  # one of them has published too fast to report its requests
     has_external_clients: bool = False  # external clients have connected; their requests are not seen
     has_program: bool = False  # a program has sent a request, whose timeout is unknown
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
@@ -145,9 +159,8 @@ class State(ViewState, kw_only=True):
         return {outcome: counts[outcome] for outcome in OUTCOMES if counts[outcome]}
 
     def name_outcome(self, outcome: str) -> str:
-        """Return the words for an outcome. A program may have stopped waiting before its reply came."""
-        is_unknown = outcome == "answered" and self.has_program
-        return "got a reply" if is_unknown else OUTCOMES[outcome]
+        """Return the words for an outcome. A program may have stopped waiting at any time."""
+        return (_PROGRAM_OUTCOMES.get(outcome) if self.has_program else None) or OUTCOMES[outcome]
 
 
 #: The outcomes in reporting order, with their labels.
@@ -158,7 +171,9 @@ OUTCOMES = {
     "timeout": "timed out",
     "abandoned": "abandoned",
     "waiting": "still waiting",
+    "unknown": "had an unknown outcome",
 }
+_PROGRAM_OUTCOMES = {"answered": "got a reply", "waiting": "got no reply so far"}
 
 
 def start(of: tuple[str, ...] = ()) -> State:
@@ -188,6 +203,10 @@ def fold(state: State, event: Event) -> None:
         _on_end(state, event)
     elif isinstance(event, Sub):
         _on_sub(state, event)
+    elif isinstance(event, Many):
+        state.is_partial_count |= event.way == "pub" and _may_have_requests(state, event)
+    elif isinstance(event, Snap) and event.what == "cancelled":
+        _abandon(state, str(event.data.get("id")), event.t, is_cancelled=True)
     elif isinstance(event, Snap) and isinstance(report := decode_report(event), StreamReport):
         state.streams.pop(report.name, None)
         if report.config.subjects and not report.config.no_ack:
@@ -195,9 +214,25 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Conn) and event.state == "closed":
         for key in [k for k, sub in state.subs.items() if sub[0] == event.client]:
             del state.subs[key]
-        for request in state.requests_by_id.values():
-            if request.requester == event.client and request.outcome == "waiting":
-                request.outcome, request.ended = "abandoned", event.t
+        ids = [id for id, request in state.requests_by_id.items() if request.requester == event.client]
+        for id in (*ids, *(id for id, (client, _) in state.evicted_open.items() if client == event.client)):
+            _abandon(state, id, event.t)
+        state.requesters.pop(event.client, None)
+
+
+def _abandon(state: State, id: str, t: float, *, is_cancelled: bool = False) -> None:
+    """Record that the client of a request stopped waiting at time `t`, unless it has an outcome already."""
+    request = state.requests_by_id.get(id)
+    if request is None:
+        _settle_evicted(state, id, "abandoned")
+    elif request.outcome == "waiting":
+        request.outcome, request.ended, request.is_cancelled = "abandoned", t, is_cancelled
+
+
+def _may_have_requests(state: State, event: Many) -> bool:
+    """Return whether a published batch may have requests, which it does not tell from other messages."""
+    is_reply = all(subject.startswith(("_INBOX.", "_R_.")) for subject in event.first or [event.subject])
+    return event.client in state.requesters and not is_reply and _is_wanted(state, event)
 
 
 def _on_sub(state: State, event: Sub) -> None:
@@ -212,7 +247,7 @@ def _on_sub(state: State, event: Sub) -> None:
         state.subs[key] = (event.client, event.subject, event.queue)
 
 
-def _is_wanted(state: State, event: Pub) -> bool:
+def _is_wanted(state: State, event: Pub | Many) -> bool:
     """Return whether a publish matches the filters; without filters, whether its subject is not internal."""
     if state.of:
         return any(o == event.client or matches(o, event.subject) for o in state.of)
@@ -248,6 +283,7 @@ def _on_pub(state: State, event: Pub) -> None:
         if stream_account(state, name) == account and any(matches(p, subject) for p in patterns)
     )
     state.total += 1
+    state.requesters[event.client] = True
     state.has_program |= event.timeout < 0
     state.requests_by_id[event.id] = Request(
         id=event.id,
@@ -266,17 +302,38 @@ def _on_pub(state: State, event: Pub) -> None:
 
 
 def _evict(state: State, request: Request) -> None:
-    """Remove a request from `requests_by_id` and `of_inbox`, and count it in `evicted_counts`.
-
-    Beyond MAX_KINDS entries, a new subject is counted under the outcome alone.
-    """
+    """Remove a request from `requests_by_id` and `of_inbox`, and keep only its counts."""
     del state.requests_by_id[request.id]
     for name in [request.inbox, *(reply.id for reply in request.replies)]:
         state.of_inbox.pop(name, None)
-    kind = f"{request.outcome}\n{request.subject}"
-    if kind not in state.evicted_counts and len(state.evicted_counts) >= MAX_KINDS:
-        kind = f"{request.outcome}\n"
-    state.evicted_counts[kind] = state.evicted_counts.get(kind, 0) + 1
+    _count_evicted(state, request.outcome, request.subject, 1)
+    if request.outcome == "waiting":
+        state.evicted_open[request.id] = request.requester, request.subject
+        if len(state.evicted_open) > MAX_OPEN:
+            _settle_evicted(state, next(iter(state.evicted_open)), "unknown")
+    else:
+        state.evicted_answers += request.answers
+        state.evicted_late += request.late
+        state.evicted_discarded += request.discarded
+
+
+def _count_evicted(state: State, outcome: str, subject: str, change: int) -> None:
+    """Change an entry of `evicted_counts`. Beyond MAX_KINDS, a subject is counted under the outcome alone."""
+    counts, kind = state.evicted_counts, f"{outcome}\n{subject}"
+    if kind not in counts and (change < 0 or len(counts) >= MAX_KINDS):
+        kind = f"{outcome}\n"
+    counts[kind] = counts.get(kind, 0) + change
+    if not counts[kind]:
+        del counts[kind]
+
+
+def _settle_evicted(state: State, id: str, outcome: str, answers: int = 0) -> None:
+    """Count the outcome of a request that was still waiting when it was evicted; ignore other ids."""
+    if id in state.evicted_open:
+        _, subject = state.evicted_open.pop(id)
+        _count_evicted(state, "waiting", subject, -1)
+        _count_evicted(state, outcome, subject, 1)
+        state.evicted_answers += answers
 
 
 def _on_recv(state: State, event: Recv) -> None:
@@ -357,7 +414,9 @@ def _on_forwarded(request: Request, event: Hop) -> None:
 def _on_end(state: State, event: End) -> None:
     """Set a request's outcome, end time, error, reply count and duration; ignore other End events."""
     request = state.requests_by_id.get(event.id)
-    if request is not None and event.of == "request":
+    if request is None and event.of == "request":
+        _settle_evicted(state, event.id, event.outcome, event.count)
+    elif request is not None and event.of == "request":
         request.outcome, request.ended = event.outcome, event.t
         request.error = event.error
         request.count, request.took = event.count, event.took or max(0.0, event.t - request.t)

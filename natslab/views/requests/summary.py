@@ -52,8 +52,12 @@ def describe(state: State) -> tuple[str, str]:
     note = _note(state)
     if any(_may_have_timed_out(r) for r in state.requests_by_id.values()):
         note = "natslab cannot see when a program stops waiting, so its request may have timed out."
+    elif state.is_partial_count:
+        note = "A client published too fast to report each message, so its later requests are not included."
     elif state.has_external_clients:
         note = join_note(["Only requests from the lab's clients and programs are shown.", note])
+    if state.is_partial_count:
+        return f"Of {pluralize(state.total, 'observed request')}, {join_names(parts)}.", note
     if state.total == 1 and state.has_program and state.requests and state.requests[0].replies[1:]:
         return _describe_newest(state), note
     if state.total == 1:
@@ -93,6 +97,8 @@ def timed_headline(state: State) -> str:
         return describe(state)[0]
     if not state.detail and state.requests:
         return _describe_newest(state)
+    if state.is_partial_count:
+        return describe(state)[0]
     parts = []
     for outcome, n in state.outcomes.items():
         text = state.name_outcome(outcome)
@@ -118,12 +124,12 @@ def _describe_newest(state: State) -> str:
     subject, outcome = short_name(newest.subject, 24), state.name_outcome(newest.outcome)
     alike = sum((r.subject, r.outcome) == (newest.subject, newest.outcome) for r in state.requests)
     lead = f"The {'latest ' * (state.total > 1)}request to {subject}"
-    if newest.outcome in ("waiting", "abandoned"):
+    if newest.outcome == "abandoned" or outcome == OUTCOMES["waiting"]:
         return f"{lead} {'is' if newest.outcome == 'waiting' else 'was'} {outcome}."
     if newest.outcome == "answered" and newest.replies[1:]:
         replies = pluralize(len(newest.replies) + newest.more, "reply", "replies")
         return f"{lead} caused {replies}."
-    if alike == state.total > 1:
+    if alike == state.total > 1 and not state.is_partial_count:
         return f"{'Both' if alike == 2 else f'All {alike}'} requests to {subject} {outcome}."
     return f"{lead} {outcome}."
 
@@ -163,6 +169,7 @@ def _note(state: State) -> str:
         return f"Request {gathered[-1].n} collected {n} replies, because every subscriber can reply."
     if discarded:
         replies = "one reply was" if discarded == 1 else f"{discarded} replies were"
+        replies = "at least " * (state.detail and state.total > len(requests)) + replies
         text, legs = f"Only the first reply is used, so {replies} discarded.", requests[-1].legs
         return join_note([text, f"The {len(legs)} responders share no queue group." * (len(legs) > 1)])
     queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
@@ -208,11 +215,14 @@ def table(state: State) -> Table:
 
     outcomes = ", ".join(f"{n} {state.name_outcome(outcome)}" for outcome, n in state.outcomes.items())
     requests = state.requests
-    late, discarded = sum(r.late for r in requests), sum(r.discarded for r in requests)
-    add_row(
-        "requests", f"{state.total} in total", "", "", outcomes, "", str(sum(r.answers for r in requests)),
-        _format_ignored(late, discarded),
-    )  # fmt: skip
+    late = state.evicted_late + sum(r.late for r in requests)
+    discarded = state.evicted_discarded + sum(r.discarded for r in requests)
+    ignored = _format_ignored(late, discarded)
+    if ignored and state.total > len(requests):  # replies to an evicted request are not recognised
+        ignored = f"at least {ignored}"
+    total = f"{state.total} {'observed' if state.is_partial_count else 'in total'}"
+    answers = state.evicted_answers + sum(r.answers for r in requests)
+    add_row("requests", total, "", "", outcomes, "", str(answers), ignored)
     for outcome, subject, n in older:
         add_row(
             f"old/{outcome}/{subject}", f"{n} older", subject, "", state.name_outcome(outcome), "", "", ""
@@ -269,8 +279,9 @@ def describe_outcome(r: Request) -> tuple[str, str]:
             return headline, "no responder is known to have received it"
         return headline, f"{receiver} received it and may have processed it"
     if r.outcome == "abandoned":
-        return "abandoned", f"{short_name(r.requester, 14)} closed its connection"
-    return "waiting", f"{receiver} received it" if receivers else ""
+        how = "cancelled it" if r.is_cancelled else "closed its connection"
+        return "abandoned", f"{short_name(r.requester, 14)} {how}"
+    return "waiting" if r.deadline else "no reply so far", f"{receiver} received it" if receivers else ""
 
 
 def step(state: State) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 import msgspec
@@ -25,19 +26,22 @@ from natslab.tape.event import (
     numeric_sid,
 )
 from natslab.tape.observations.mappings import Rules, parse_mappings
+from natslab.tape.observations.misses import Interest
 from natslab.tape.reports import StreamReport, decode_report
 from natslab.tape.subject import matches
-from natslab.views._accounts import client_account, reaches, stream_account
+from natslab.views._accounts import client_account, stream_account
 from natslab.views._contract import fold_common
+from natslab.views._shares import list_subjects
+from natslab.views.routing import bursts
 from natslab.views.routing.readers import fold_readers
 from natslab.views.routing.state import (
     GAP,
     GENERATED_INBOX,
+    MAX_CLIENTS,
     MAX_MESSAGES,
     MAX_NAMED,
     MAX_QUOTED,
     Arrival,
-    Burst,
     Message,
     Publisher,
     Series,
@@ -48,9 +52,9 @@ from natslab.views.routing.state import (
     is_delivery,
 )
 
-MAX_PENDING = 200  # messages with an incomplete trace; also limits publishers and mapping counts
+MAX_PENDING = 200  # messages with an incomplete trace; also limits mapping counts
 TRACE_TIMEOUT = 2.0  # seconds after which an incomplete trace is given up
-MAX_IN_FLIGHT = 1_000  # per subscription; older messages count when their client reports them
+MAX_IN_FLIGHT = 1_000  # ids per subscription; older messages are only counted
 MAX_ENDED = 100  # closed subscriptions kept because a retained message may have matched them
 
 
@@ -82,14 +86,16 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Conn):
         _on_conn(state, event)
     elif isinstance(event, Store):
-        _on_store(state, event)
+        bursts.add_stored(state, event)
     elif isinstance(event, Snap):
         _on_snapshot(state, event)
     elif isinstance(event, Server):
         state.clusters[event.name] = event.cluster
-    elif isinstance(event, Deliver) and event.seq > state.streams.get(event.stream, Stream()).last:
+    elif (
+        isinstance(event, Deliver) and (stream := state.streams.get(event.stream)) and event.seq > stream.last
+    ):
         # A stream in memory reports what it has stored only when it is polled.
-        _on_store(state, Store(stream=event.stream, subject=event.subject, seq=event.seq))
+        bursts.add_stored(state, Store(stream=event.stream, subject=event.subject, seq=event.seq))
     if not state.is_attached:
         state.unobserved.fold(event)
         fold_readers(state, event)
@@ -165,9 +171,17 @@ def _remove_sub(state: State, sub: Subscription) -> None:
 
 def _close(state: State, sub: Subscription, n: int) -> None:
     """Mark an open subscription as closed at event number `n`, and stop counting its messages in flight."""
-    _set_in_flight(state, sub, [])
+    _land_oldest(state, sub, len(sub.in_flight) + sub.unlisted)
     if sub.open:
-        sub.spans[-1] = (sub.spans[-1][0], n)
+        opened = sub.spans[-1][0]
+        sub.spans[-1] = (opened, n)
+        if not (state.is_attached or state.hides(sub.subject)):
+            limit = sub.limit if 0 < sub.limit <= sub.received else 0
+            account = state.account_of(sub)
+            ended = Interest(
+                sub.client, sub.subject, account, opened, n, sub.since, sub.queue, limit, sub.denied
+            )
+            state.ended = [*state.ended[-MAX_ENDED:], ended]
 
 
 def _on_conn(state: State, event: Conn) -> None:
@@ -210,11 +224,11 @@ def _on_conn(state: State, event: Conn) -> None:
 def _count_published(state: State, client: str, subject: str, count: int) -> Publisher:
     """Add `count` messages to the client's Publisher and to `state.published`; return the Publisher.
 
-    Also set its last subject. A new Publisher evicts the oldest if there are MAX_PENDING.
+    Also set its last subject. A new Publisher evicts the oldest if there are MAX_CLIENTS.
     """
-    if client not in state.publishers and len(state.publishers) >= MAX_PENDING:
+    if client not in state.publishers and len(state.publishers) >= MAX_CLIENTS:
         del state.publishers[next(iter(state.publishers))]
-    publisher = state.publishers.setdefault(client, Publisher())
+    publisher = state.publishers.get(client) or state.publishers.setdefault(client, Publisher())
     publisher.count += count
     publisher.subject = subject
     state.published += count
@@ -232,11 +246,7 @@ def _on_pub(state: State, event: Pub) -> None:
     if not event.dry:
         _count_published(state, event.client, event.subject, 1)
     if not event.traced:
-        if state.wants_from(event.client, event.subject):
-            _extend_burst(state, event)
-            _add_to_burst(state.burst, event.client, event.subject, 1)
-            state.burst.size = event.size
-            _claim_arrival(state, event)
+        bursts.add_published(state, event)
         return
     message = _find_message(state, event.id)
     if message is None:
@@ -286,13 +296,12 @@ def _on_hop(state: State, event: Hop) -> None:
         message.publisher, message.published_as = event.client, event.subject
     if is_delivery(event) and message.hops and message.hops[-1].step == "export":
         event = _as_subscribed(state, message, event)
-    if len(message.hops) < state.most_hops:
+    if len(message.hops) < state.most_hops or event.step == "store":
         message.hops.append(event)
     if event.step == "store" and not event.error and not message.dry:
         stream = state.streams.setdefault(event.stream, Stream(servers=[event.place]))
-        stream.messages += 1
         stream.last += 1
-        message.seqs[event.stream] = stream.last
+        message.seqs[event.stream] = stream.traced = stream.last
     if is_delivery(event):
         message.deliveries += 1
         index_key = f"{event.client} {event.sub} {event.queue}"
@@ -326,26 +335,40 @@ def _count_in_flight(state: State, message: Message, hop: Hop, subs: list[Subscr
     for sub in waiting:
         is_counted = sub.is_external or hop.t <= sub.run_at  # a later batch may include it
         if sub.open and not is_counted and not state.hides(sub.subject):
-            _set_in_flight(state, sub, [*sub.in_flight[-MAX_IN_FLIGHT:], hop.id])
+            sub.in_flight[hop.id] = True
+            state.received[sub.client] = state.received.get(sub.client, 0) + 1
+            if len(sub.in_flight) > MAX_IN_FLIGHT:
+                del sub.in_flight[next(iter(sub.in_flight))]
+                sub.unlisted += 1
             return
 
 
-def _set_in_flight(state: State, sub: Subscription, ids: list[str]) -> None:
-    """Replace a subscription's messages in flight, and adjust its client's total."""
-    if change := len(ids) - len(sub.in_flight):
-        state.received[sub.client] = state.received.get(sub.client, 0) + change
-    sub.in_flight = ids
+def _land_oldest(state: State, sub: Subscription, count: int) -> int:
+    """End the flight of up to `count` of a subscription's oldest messages, and return their number."""
+    unlisted = min(count, sub.unlisted)
+    ids = list(itertools.islice(sub.in_flight, count - unlisted))
+    sub.unlisted -= unlisted
+    for id in ids:
+        del sub.in_flight[id]
+    if landed := unlisted + len(ids):
+        state.received[sub.client] -= landed
+    return landed
 
 
-def _land(state: State, sub: Subscription, id: str = "", count: int = 1) -> None:
-    """End the flight of the message `id` that a subscription has reported, or of its oldest `count`."""
-    # A trace does not say which of a client's identical queue members was chosen.
-    twins = state.keys_by_interest[f"{sub.client} {sub.subject} {sub.queue}"] if sub.queue else [sub.key]
-    for twin in (state.subs[key] for key in twins):
-        if not id:
-            _set_in_flight(state, twin, twin.in_flight[count:])
-        elif id in twin.in_flight:
-            _set_in_flight(state, twin, [other for other in twin.in_flight if other != id])
+def _list_twins(state: State, sub: Subscription) -> list[Subscription]:
+    """Return a subscription and its client's identical queue members, which a trace cannot tell apart."""
+    if not sub.queue:
+        return [sub]
+    return [state.subs[key] for key in state.keys_by_interest[f"{sub.client} {sub.subject} {sub.queue}"]]
+
+
+def _land(state: State, sub: Subscription, id: str) -> None:
+    """End the flight of a traced message that a subscription has reported."""
+    for twin in _list_twins(state, sub):
+        if twin.in_flight.pop(id, False):
+            state.received[twin.client] -= 1
+        elif twin.unlisted:
+            _land_oldest(state, twin, 1)
 
 
 def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
@@ -501,10 +524,13 @@ def _on_recv(state: State, event: Recv) -> None:
         return
     if sub is not None:
         _confirm(sub, event.n)
-        _land(state, sub, event.id)
+        if event.id:
+            _land(state, sub, event.id)
+        else:
+            _land_oldest(state, sub, 1)
     if event.id:
         if sub is not None and (message := _find_message(state, event.id)):
-            message.receipts.append(sub.key)
+            message.receipts[sub.key] = True
         _count_received(state, event.client, sub, got=1)
     else:
         _count_received(state, event.client, sub, bulk=1, t=event.t)
@@ -533,7 +559,7 @@ def _is_unreported(state: State, sub: Subscription, event: Recv) -> bool:
     burst = state.burst
     if sub.burst > burst.count and event.t - burst.t > GAP:
         return True
-    if event.subject in burst.subjects or len(burst.subjects) >= MAX_MESSAGES:
+    if burst.may_include(event.subject):
         return False
     sources = (source for rules in state.rules.values() for source in rules)
     is_mapped = any(matches(source, subject) for source in sources for subject in burst.subjects)
@@ -544,13 +570,6 @@ def _add_to_arrival(arrival: Arrival, sub: Subscription, event: Base, count: int
     """Add the messages that a subscription received to `arrival`, and move that to this event."""
     arrival.n, arrival.t = event.n, max(event.t, arrival.t)
     arrival.copies[sub.key] = arrival.copies.get(sub.key, 0) + count
-
-
-def _claim_arrival(state: State, event: Pub | Many) -> None:
-    """Forget the arrival if these messages may have caused it: a fast publisher reports them late."""
-    arrival = state.arrival
-    if arrival.n and reaches(state, event.client, event.subject, arrival.account, [arrival.subject]):
-        state.arrival = Arrival()
 
 
 def _count_received(
@@ -583,56 +602,26 @@ def _count_received(
 
 
 def _on_many(state: State, event: Many) -> None:
-    """Count a batch of untraced published or received messages, as part of the current burst.
+    """Count a batch of published or received messages, unless its subjects are hidden.
 
-    After a pause a new burst starts. A received batch also sets `state.last_batch_at`.
-    Hidden subjects are ignored.
+    A received batch also sets `state.last_batch_at`. However late it is, it counts towards the current burst.
     """
-    if event.way == "recv":
-        sub = state.subs.get(f"sub/{event.client}/{event.sid}")
-        if state.hides(sub.subject if sub else event.subject):
-            return
-        if event.t - state.burst.t > GAP:
-            _extend_burst(state, event)
-        state.last_batch_at = event.t
-        if sub is not None:
-            _land(state, sub, count=event.count)
-        if sub is not None and sub.key in state.arrival.copies and event.t - state.arrival.t <= GAP:
+    if event.way == "pub":
+        subject = list_subjects(event)[0]
+        if not state.hides(subject):
+            _count_published(state, event.client, subject, event.count)
+            bursts.add_published(state, event)
+        return
+    sub = state.subs.get(f"sub/{event.client}/{event.sid}")
+    if state.hides(sub.subject if sub else event.subject):
+        return
+    state.last_batch_at = event.t
+    traced = sum(_land_oldest(state, twin, event.count) for twin in _list_twins(state, sub)) if sub else 0
+    _count_received(state, event.client, sub, bulk=event.count, t=event.t)
+    if sub is not None:
+        sub.burst -= min(traced, event.count)
+        if sub.key in state.arrival.copies and event.t - state.arrival.t <= GAP:
             _add_to_arrival(state.arrival, sub, event, event.count)
-        _count_received(state, event.client, sub, bulk=event.count, t=event.t)
-        return
-    if state.hides(event.subject):
-        return
-    _count_published(state, event.client, event.subject, event.count)
-    if state.wants_from(event.client, event.subject):
-        _extend_burst(state, event)
-        _claim_arrival(state, event)
-        state.burst.bulk = True
-        _add_to_burst(state.burst, event.client, event.subject, event.count)
-
-
-def _extend_burst(state: State, event: Base) -> None:
-    """Move the event number and time of `state.burst` to this event.
-
-    If more than GAP has passed, first start a new burst and reset every subscription's `burst` count.
-    """
-    if event.t - state.burst.t > GAP:
-        state.burst = Burst()
-        for sub in state.subs.values():
-            # Receivers report at once but a publisher only when done, so their counts can come first.
-            sub.burst = sub.run if event.t - sub.run_at <= GAP else 0
-    state.burst.n, state.burst.t = event.n, max(event.t, state.burst.t)
-
-
-def _add_to_burst(burst: Burst, client: str, subject: str, count: int) -> None:
-    """Add `count` messages to a burst's total and to its counts by subject and publisher.
-
-    Each of those counts takes no new name beyond MAX_MESSAGES.
-    """
-    burst.count += count
-    for counts, name in ((burst.subjects, subject), (burst.publishers, client)):
-        if name in counts or len(counts) < MAX_MESSAGES:
-            counts[name] = counts.get(name, 0) + count
 
 
 def _on_snapshot(state: State, event: Snap) -> None:
@@ -668,7 +657,7 @@ def _on_snapshot(state: State, event: Snap) -> None:
                     state.mqtt.append(client)
                 elif conn.get("type") == "websocket" and client not in state.websockets:
                     state.websockets.append(client)
-                if conn.get("in_msgs") and (client in state.sent or len(state.sent) < MAX_PENDING):
+                if conn.get("in_msgs") and (client in state.sent or len(state.sent) < MAX_CLIENTS):
                     state.sent[client] = int(conn["in_msgs"])
                 _adopt_server_counts(state, client, conn.get("subscriptions") or [])
 
@@ -699,7 +688,7 @@ def _set_rules(state: State, account: str, rules: Rules) -> None:
 
 
 def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) -> None:
-    """Add or update the streams hosted on `server` from its report, preferring the leader's counts.
+    """Add or update the streams hosted on `server` from its report, preferring the leader's.
 
     A stream that is not listed loses that server, and is deleted with its last one. New sequences on subjects
     of the current burst are attributed to that burst.
@@ -717,41 +706,10 @@ def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) ->
         if s.get("leader", "") not in ("", server) and stream.subjects:
             continue
         before, stream.last = stream.last, int(s.get("last_seq", 0))
-        stream.subjects, stream.messages = (
-            [str(x) for x in s.get("subjects") or []],
-            int(s.get("messages", 0)),
-        )
+        stream.subjects = [str(x) for x in s.get("subjects") or []]
         state.streams[name] = stream
         if stream.last > before and state.burst_reaches(stream_account(state, name), stream.subjects):
-            _add_stored_range(state.burst, name, before, stream.last)
-
-
-def _on_store(state: State, event: Store) -> None:
-    """Record on the current burst that a stream stored or rejected its messages; ignore unrelated events.
-
-    A duplicate counts as rejected. A stored message also raises the stream's last sequence.
-    """
-    # An event read from the stream itself may concern any client, another time or a copied message.
-    stream = state.streams.get(event.stream, Stream())
-    in_burst = event.subject in state.burst.subjects or (event.client and not event.subject)
-    if not in_burst or not (event.client or any(matches(p, event.subject) for p in stream.subjects)):
-        return
-    if not event.client and not state.burst_reaches(stream_account(state, event.stream), [event.subject]):
-        return
-    if event.error or event.duplicate:
-        state.burst.refused[event.stream] = event.error or "duplicate Nats-Msg-Id"
-    elif state.burst.count:
-        _add_stored_range(state.burst, event.stream, event.seq - event.count, event.seq)
-        stream.last = max(stream.last, event.seq)
-
-
-def _add_stored_range(burst: Burst, stream: str, before: int, last: int) -> None:
-    """Record in `burst.streams` that `stream` stored the sequences after `before` up to `last`.
-
-    Ranges are merged, because several sources report the same messages.
-    """
-    first, newest = burst.streams.get(stream, (before, last))
-    burst.streams[stream] = min(first, before), max(newest, last)
+            bursts.add_stored_range(state.burst, name, before, stream.last)
 
 
 def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) -> None:

@@ -15,7 +15,7 @@ from natslab.views._faults import is_fault
 from natslab.views._shares import format_shares
 from natslab.views.routing.rules import relevant_mappings, shown_rules
 from natslab.views.routing.state import GAP, MAX_NAMED, Message, Series, State, Subscription
-from natslab.views.routing.summary import build_headline, build_note, describe_untraced
+from natslab.views.routing.summary import build_headline, build_note, describe_untraced, find_miss
 from natslab.views.routing.verdicts import Run, Shown
 
 DESCRIBES_STATE = False
@@ -40,7 +40,9 @@ def step(state: State) -> str:
     if state.burst.count and (last is None or state.burst.n > last.n):
         if state.burst.readers:
             return "consumers deliver"
-        subjects = set(state.burst.subjects)
+        if state.burst.has_several_subjects:
+            return "more messages"
+        subjects = {state.burst.subject}
     elif last is None:
         return ""
     else:
@@ -131,8 +133,10 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     """Return the headline and the note for the shown message, or for its series or burst."""
     sentence, note, message = build_headline(state, shown), build_note(state, shown), shown.message
     if shown.burst is not None and shown.burst.count > 1 and not describe_untraced(state, shown, shown.burst):
-        count = f"{'at least ' if shown.unknown else ''}{format_int(shown.reached)}"
-        sentence[-1] = (f" reached {count} of {pluralize(shown.existing_count, 'subscription')}.", "")
+        sentence[-1] = (
+            f" reached {shown.qualifier}{format_int(shown.reached)} of {shown.subscriptions}.",
+            "",
+        )
         subs = [v.sub for v in shown.verdicts if v.has_received]
         if shown.burst.bulk and not shown.unknown and 0 < len(subs) <= MAX_NAMED:
             totals = join_names(f"{short_name(sub.client)} got {format_int(sub.received)}" for sub in subs)
@@ -144,13 +148,15 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     if message is None:
         return sentence, note
     series, remark = state.series, "".join(text for text, _ in note)
-    is_latest = state.selection != shown.key
+    is_latest, miss = state.selection != shown.key, find_miss(state, shown)
     if is_latest and series.count > MAX_SINGLE:
         pieces = [_describe_origin(series, message)]
         if message.mapping:
             pieces.append(_describe_mapping(state, message))
         elif series.undelivered and series.subjects[1:]:
-            pieces.insert(0, f"Nobody got {short_name(series.undelivered_subject, 40)}.")
+            pieces.insert(0, f"A message to {short_name(series.undelivered_subject, 40)} reached nobody.")
+        elif miss:
+            pieces.insert(0, sanitize_text(miss.brief))
         else:
             pieces += _explain_verdicts(state, shown) if len(series.subjects) == 1 else []
         return [(_describe_series(series), "")], [(join_note(pieces), "")]
@@ -161,8 +167,8 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     ):
         sentence = [("Nobody was subscribed to ", ""), sentence[0], (".", "")]
     reasons = list(_explain_verdicts(state, shown))
-    if reasons and not shown.reached and remark.startswith("No subscription matched") and not message.reply:
-        pieces = [reasons[0], "It was dropped without an error.", *reasons[1:]]
+    if miss and miss.topic == "mismatch" and not message.dry:
+        pieces = [sanitize_text(miss.brief), "It was dropped without an error." * (not message.reply)]
     else:
         pieces = [remark, *([] if remark and not shown.reached else reasons[:2])]
         publishes = _describe_publish(message)
@@ -241,6 +247,8 @@ def _describe_series(series: Series) -> str:
     lost = [f"{format_int(series.undelivered)} reached nobody"] * bool(series.undelivered)
     shares = format_shares(sorted(series.shares.items()), "subscribers")
     total = [f"{format_int(series.count - series.undelivered)} arrived"]
+    if lost and len(series.shares) > 2:  # a range of shares would run into the number of losses
+        shares = total
     return first_short(*(f"{lead} {join_names(parts)}." for parts in (shares + lost, total + lost) if parts))
 
 

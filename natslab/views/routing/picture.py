@@ -15,13 +15,14 @@ from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.subject import tokens
 from natslab.views._contract import blank_scene
+from natslab.views._shares import format_count
 from natslab.views.routing.counters import build_chart
 from natslab.views.routing.mapping import CARD_R, draw_card
 from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, build_plan, trunk_offset, walk
 from natslab.views.routing.rows import Layers, draw_rows, join_runs
 from natslab.views.routing.rules import shown_rules
 from natslab.views.routing.simple import fill_scene
-from natslab.views.routing.state import Message, Publisher, State, Stream, is_delivery
+from natslab.views.routing.state import MAX_CLIENTS, Message, Publisher, State, Stream, is_delivery
 from natslab.views.routing.strip import draw_strip
 from natslab.views.routing.summary import build_headline, build_note, describe_arrival
 from natslab.views.routing.switches import draw_mappings
@@ -65,11 +66,10 @@ def draw(state: State) -> Scene:
         if _is_active(shown, pubs, name):
             plan.gate = _entry_points(state, shown, plan, name, y)[-2][1]
             break
+    lit = [name for name in active_publishers(shown) if name in dict(pubs)]
     for leaf in plan.leaves:
         leaf.lights.append(shown.key)
-        leaf.lights += [
-            f"{prefix}/{name}" for name in active_publishers(shown) for prefix in ("pub", "way/in")
-        ]
+        leaf.lights += [f"{prefix}/{name}" for name in lit for prefix in ("pub", "way/in")]
 
     cards = draw_card(state, shown, plan.root.y) if plan.card else []
     for leaf in plan.leaves:
@@ -136,7 +136,9 @@ def _draw_headings(state: State, shown: Shown, plan: Plan) -> list[Mark]:
     y, at = 157.0 if not plan.low else 139.0, plan.at
     max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
     n = len(_publisher_names(state, shown))
-    pubs_title = pluralize(n, "publisher") if n else "none seen" if state.unobserved else "no publishers yet"
+    pubs_title = "none seen" if state.unobserved else "no publishers yet"
+    if n:
+        pubs_title = format_count(n, "publisher", is_partial=len(state.publishers) >= MAX_CLIENTS)
     subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscriptions yet"
     if state.unobserved and not shown.verdicts:
         subs_title = "none seen"
@@ -287,7 +289,7 @@ def _place_publishers(state: State, shown: Shown, plan: Plan) -> list[tuple[str,
     """Return (name, y) for each publisher to draw; the name "" stands for all that do not fit."""
     names = _publisher_names(state, shown)
     if len(names) > MAX_PUBLISHERS:
-        active = active_publishers(shown)
+        active = set(active_publishers(shown))
         ranked = sorted(names, key=lambda n: (n not in active, -state.publishers.get(n, Publisher()).count))
         kept = set(ranked[: MAX_PUBLISHERS - 1])
         names = [*[n for n in names if n in kept], ""]
@@ -364,10 +366,8 @@ def _draw_publishers(
                 sent = pluralize(state.sent[name], "message")
                 tooltip = f"{title} is an external client. Its server counted {sent} from it."
         else:
-            others = [
-                p for n, p in state.publishers.items() if n not in drawn and n in state.shown_publishers
-            ]
-            title, second = f"×{len(others)} more", [""]
+            others = [state.publishers.get(n, Publisher()) for n in state.shown_publishers if n not in drawn]
+            title, second = f"×{len(others)}{'+' * (len(state.publishers) >= MAX_CLIENTS)} more", [""]
             sent = pluralize(
                 sum(p.count for p in others), "traced message" if state.is_attached else "message"
             )
@@ -454,7 +454,9 @@ def _draw_streams(
         else:
             points += [(turn, top + 6), (turn, y - 9)]
         layers.add_path(f"way/store/{name}", points, got)
-        count = max(stream.messages, 1)
+        record = state.ledger.streams.get(name)
+        held = record.messages if record else None  # an attached NATS reports no single streams
+        count = max(held or 0, 1)
         slots = min(max_slots, count)
         if name != names[-1]:  # stop short of the path to the lower streams
             slots = min(slots, max(1, int((newest - plan.entry + 8) // SLOT)))
@@ -466,7 +468,7 @@ def _draw_streams(
             classes = "fill edge stored" if filled else classes
             pen.rect(key, x - 8.25, -8.25, 16.5, 16.5, classes, 3, width=1.5)
         patterns = ", ".join(stream.subjects)
-        tally = pluralize(stream.messages, "message")
+        tally = "" if held is None else pluralize(held, "message")
         title = fit(name, 100 if narrow else max_width - text_width(tally, "t11"), "t14 w6")
         runs = [(title, "t14 w6" if got else "t14 ink3")]
         runs = runs if narrow else join_runs(runs, [(tally, "t11 ink3")])
@@ -483,9 +485,8 @@ def _draw_streams(
                 y=round(y, 2),
                 marks=pen.marks,
                 title=f"Stream {sanitize_text(name)} stores messages on "
-                f"{sanitize_text(patterns) or 'its subjects'} and holds "
-                f"{pluralize(stream.messages, 'message')}.",
-                state={"stream": name, "messages": stream.messages},
+                f"{sanitize_text(patterns) or 'its subjects'}{tally and f' and holds {tally}'}.",
+                state={"stream": name, "messages": held},
                 light=[f"way/store/{name}"],
             )
         )

@@ -12,9 +12,9 @@ from natslab.drawing.scene import NARROW, Action, Flight, Mark, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
 from natslab.tape.subject import example
-from natslab.views.routing.narration import narrate
+from natslab.views.routing.narration import MAX_SINGLE, narrate
 from natslab.views.routing.rows import Layers, describe_subscription, fit_pattern, inspect_subscription
-from natslab.views.routing.state import State, sub_sort_key
+from natslab.views.routing.state import MAX_CLIENTS, State, sub_sort_key
 from natslab.views.routing.verdicts import Run, Shown, Verdict, active_publishers
 
 MAX_ROWS, MAX_STREAMS = 7, 2
@@ -39,7 +39,7 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
     """Give `scene` the simple level's text, marks, flights and buttons; `server` titles the server's box."""
     scene.width = NARROW
     scene.sentence, scene.note = narrate(state, shown)
-    rows, layers = _select_rows(shown), Layers()
+    rows, layers = _select_rows(state, shown), Layers()
     pitch = min(64.0, (ROWS_BOTTOM - ROWS_TOP) // max(1, len(rows)))
     entry = [(PUBLISHER_RIGHT, ENTRY), (TRUNK, ENTRY)]
     is_routed = any(row.has_received for row in rows)
@@ -91,10 +91,10 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
     scene.controls = _build_controls(state, shown)
 
 
-def _select_rows(shown: Shown) -> list[Row]:
-    """Return at most MAX_ROWS rows. If subscriptions must be left out, those that were reached stay."""
+def _select_rows(state: State, shown: Shown) -> list[Row]:
+    """Return at most MAX_ROWS rows. If subscriptions must be left out, the reached and the busy ones stay."""
     streams = sorted(
-        set(shown.message.captured if shown.message else shown.burst.streams if shown.burst else ())
+        set(shown.message.captured if shown.message else shown.burst.stored if shown.burst else ())
     )
     stored = "✓ would be stored" if shown.message and shown.message.dry else "✓ stored"
     last = [
@@ -108,16 +108,18 @@ def _select_rows(shown: Shown) -> list[Row]:
         for name in streams[:MAX_STREAMS]
     ]
     verdicts, room = (
-        sorted(shown.verdicts, key=lambda v: (not v.has_received, sub_sort_key(v.sub))),
+        sorted(shown.verdicts, key=lambda v: (not v.has_received, not v.sub.received, sub_sort_key(v.sub))),
         MAX_ROWS - len(last),
     )
     if len(verdicts) > room:
         verdicts, rest = verdicts[: room - 1], verdicts[room - 1 :]
         name, reached = pluralize(len(rest), "more subscription"), sum(v.has_received for v in rest)
-        qualifier = "at least " if any(v.unknown for v in rest) else ""
+        qualifier = shown.qualifier if shown.is_partial or any(v.unknown for v in rest) else ""
         # A trace keeps only its first deliveries, but counts them all.
         reached = max(reached, shown.reached - sum(v.has_received for v in verdicts))
-        outcome = f"{qualifier}{format_int(reached)} of them reached" if shown.subject else "waiting"
+        is_series = shown.message is state.last and not shown.burst and state.series.count > MAX_SINGLE
+        what = "got the last message" if is_series else "reached"
+        outcome = f"{qualifier}{format_int(reached)} of them {what}" if shown.subject else "waiting"
         last.insert(0, Row("sub/more", name, reached > 0, outcome, f"{name}: {outcome}."))
     return [
         Row(
@@ -143,7 +145,7 @@ def _describe_outcome(shown: Shown, v: Verdict) -> str:
     is_served = any(other.has_received and other.sub.queue == v.sub.queue for other in shown.verdicts)
     if v.sub.queue and (v.has_received or (is_served and v.matched and not v.why)):
         return f"{'✓ chosen' if v.has_received else '✕ not chosen'} in queue {v.sub.queue}"
-    if v.has_received and shown.burst and not v.matched:
+    if v.has_received and shown.burst and (not v.matched or shown.burst.has_several_subjects):
         return "✓ received"
     if v.has_received:
         return f"✓ matches, {v.note}" if v.note and shown.message else "✓ matches"
@@ -194,6 +196,8 @@ def _draw_publisher(shown: Shown, placeholder: str) -> Mark:
     """Return the box of the shown message's publisher, or a placeholder."""
     names, width = active_publishers(shown), PUBLISHER_RIGHT - LEFT
     name = names[0] if len(names) == 1 else pluralize(len(names), "client") if names else placeholder
+    if len(names) >= MAX_CLIENTS:
+        name = f"{format_int(len(names))}+ clients"
     pen = Pen(f"pub/{name}" if len(names) == 1 else "pub/more")
     pen.label("title", LEFT, TOP - 7, "publisher", "t12 ink2")
     pen.rect("box", LEFT, TOP, width, 2 * (ENTRY - TOP), "edge ink3 base-ground" if names else "ghost", 8)
@@ -214,8 +218,8 @@ def _draw_subject(shown: Shown, server: str, placeholder: str) -> Mark:
         remark.insert(
             0, (fit(shown.message.published_as, room - runs_width(remark), "t12 mono"), "t12 mono ink2")
         )
-    elif shown.burst is not None and len(shown.burst.subjects) > 1:
-        remark = [("several, for example", "t12 ink2")]
+    elif shown.burst is not None and shown.burst.has_several_subjects:
+        remark = [("several, which all match", "t12 ink2")]
     if remark:
         pen.label("remark", CARD, ENTRY - 8, remark)
     if shown.subject:
@@ -258,6 +262,8 @@ def _build_controls(state: State, shown: Shown) -> list[Action]:
         return []
     patterns = [*state.of, *(v.sub.subject for v in shown.verdicts[:1]), "orders.new"]
     subject = shown.subject or example(patterns[0])
+    if shown.burst is not None:
+        subject = next(iter(shown.burst.subjects))
     name = next(f"sub{i}" for i in itertools.count(1) if f"sub{i}" not in state.received)
     return [
         _publish_action(shown.message.published_as if shown.message else subject),

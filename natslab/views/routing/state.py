@@ -6,12 +6,13 @@ import re
 
 import msgspec
 
-from natslab._util.subjects import template_pattern
+from natslab._util.subjects import has_empty_token, template_pattern
 from natslab._util.text import natural_key
 from natslab.tape.event import Hop
 from natslab.tape.observations.mappings import Rules
+from natslab.tape.observations.misses import Interest
 from natslab.tape.subject import matches, overlaps, tokens
-from natslab.views._accounts import client_account, find_arrivals, reaches, stream_account
+from natslab.views._accounts import find_arrivals, reaches, stream_account
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState, qualify_name
 from natslab.views._traffic.state import Traffic
@@ -19,6 +20,8 @@ from natslab.views._unobserved import Unobserved
 
 MAX_MESSAGES = 50  # traced messages that are kept
 MAX_HOPS = 256  # hops kept per message; all deliveries are still counted
+MAX_SUBJECTS = 50  # subjects of a burst that are listed
+MAX_CLIENTS = 2_000  # publishers, or clients of consumers, that are listed
 MAX_QUOTED = 40  # bytes of a payload, or characters of a header
 MAX_NAMED = 3  # publishers or subjects of a series
 GAP = 1.0  # seconds of silence that end a burst of counted messages
@@ -50,12 +53,13 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     since: float = 0.0  # when it was opened or restored
     previously_closed: int = 0  # event number at which it closed, if its (client, sid) was reused since
     account: str = ""  # of its client, once that has closed
-    in_flight: list[str] = []  # ids that the server has sent it, and that its client has not reported yet
+    in_flight: dict[str, bool] = {}  # ids that the server has sent it, and that its client has not reported
+    unlisted: int = 0  # older messages in flight, whose ids are forgotten
     unconfirmed: bool = False  # only its client has reported it, so the SUB may still be in a buffer
     confirmed: int = 0  # event number at which that ended
     denied: bool = False  # the server has refused it
     consumer: str = ""  # "STREAM/name", if it stands for a client of that consumer
-    seqs: list[int] = []  # the stream sequences of the latest deliveries from there
+    life: int = 0  # of that consumer
 
     @property
     def received(self) -> int:
@@ -64,7 +68,7 @@ class Subscription(msgspec.Struct, omit_defaults=True):
             return max(
                 self.traced_count, self.reported_count
             )  # the server's count may be older than the newest trace
-        return self.reported_count + self.bulk + len(self.in_flight)
+        return self.reported_count + self.bulk + len(self.in_flight) + self.unlisted
 
     @property
     def key(self) -> str:
@@ -100,7 +104,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     took: float = 0.0
     is_trace_incomplete: bool = False  # a part of its trace is missing
     passed_on: bool = False  # the rest of its trace belongs to another message
-    receipts: list[str] = []  # keys of the subscriptions whose clients have reported it
+    receipts: dict[str, bool] = {}  # keys of the subscriptions whose clients have reported it
     seqs: dict[str, int] = {}  # stream -> its sequence there
     payload: bytes = b""  # if it is short
     headers: list[tuple[str, str]] = []  # the first, if it is short
@@ -171,38 +175,87 @@ class Publisher(msgspec.Struct, omit_defaults=True):
 
 
 class Stream(msgspec.Struct, omit_defaults=True):
-    """A stream that captures published messages."""
+    """A stream that captures published messages. What it holds is in the ledger."""
 
     subjects: list[str] = []
-    messages: int = 0
-    last: int = 0  # sequence of the newest message
+    last: int = 0  # the newest sequence that the view has assigned to a message or a burst, or passed over
+    traced: int = 0  # the sequence of its newest traced message
     servers: list[str] = []  # servers that host a replica
 
 
+class Share(msgspec.Struct, omit_defaults=True):
+    """What a consumer has delivered of a burst to one client."""
+
+    messages: int = 0
+    redelivered: int = 0
+    is_counted: bool = True  # False if deliveries of other messages cannot be told from the burst's
+
+
 class Burst(msgspec.Struct, omit_defaults=True):
-    """A run of untraced messages without a long pause, counted by subject and publisher."""
+    """A run of untraced messages without a long pause."""
 
     n: int = 0  # event number of the newest of them
     t: float = 0.0
     count: int = 0
-    subjects: dict[str, int] = {}
-    publishers: dict[str, int] = {}
+    subject: str = ""  # their only subject, or else the narrowest pattern that matches all of them
+    subjects: dict[str, bool] = {}  # the first MAX_SUBJECTS
+    has_more_subjects: bool = False
+    has_more_messages: bool = False  # a client counted subjects together, of which the filters match some
+    publishers: dict[str, bool] = {}  # the first MAX_CLIENTS
+    accounts: dict[str, str] = {}  # account -> one of its publishers
     bulk: bool = False  # too fast to trace individually
     streams: dict[str, tuple[int, int]] = {}  # stream -> its last sequence before the burst, and now
+    copies: dict[str, int] = {}  # mirror, or stream with sources -> its last sequence before the burst
+    confirmed: dict[str, int] = {}  # stream -> how many of them its PubAcks have confirmed
+    answered: int = 0  # how many of them got a PubAck or an error
     refused: dict[str, str] = {}  # stream -> why it rejected one of them
-    readers: dict[str, int] = {}  # key of a reader -> how many of them a consumer delivered to it
+    readers: dict[str, Share] = {}  # by the key of a reader
     size: int = 0  # payload bytes of the newest that was reported individually
     mapped: bool = False  # a mapping of its subjects has been reported since, and may be gone again
 
     @property
-    def subject(self) -> str:
-        """The most frequent subject in the burst; "" if it is empty."""
-        return max(self.subjects, key=lambda s: self.subjects[s], default="")
+    def has_several_subjects(self) -> bool:
+        """Whether `subject` is a pattern that stands for several subjects."""
+        return len(self.subjects) > 1 or self.has_more_subjects
 
     @property
     def stored(self) -> dict[str, int]:
-        """The number of messages that each stream stored during the burst, by stream name."""
-        return {name: now - before for name, (before, now) in sorted(self.streams.items())}
+        """The number of its messages that each stream stored, by stream name."""
+        if self.answered == self.count:
+            return dict(sorted(self.confirmed.items()))
+        return {name: min(now - before, self.count) for name, (before, now) in sorted(self.streams.items())}
+
+    def add(self, client: str, account: str, subject: str, count: int) -> None:
+        """Count messages that a client has published on one subject."""
+        self.count += count
+        self.accounts.setdefault(account, client)
+        if len(self.publishers) < MAX_CLIENTS:
+            self.publishers[client] = True
+        if subject not in self.subjects:
+            self.subject = _generalise(self.subject or subject, subject)
+            if len(self.subjects) < MAX_SUBJECTS:
+                self.subjects[subject] = True
+            else:
+                self.has_more_subjects = True
+
+    def may_include(self, subject: str) -> bool:
+        """Return whether one of its messages may have had this subject."""
+        return subject in self.subjects or (self.has_more_subjects and matches(self.subject, subject))
+
+    def may_match(self, pattern: str) -> bool:
+        """Return whether one of its messages may match a pattern."""
+        if self.has_more_subjects:
+            return overlaps(pattern, self.subject)
+        return any(matches(pattern, each) and not has_empty_token(each) for each in self.subjects)
+
+
+def _generalise(pattern: str, subject: str) -> str:
+    """Return the narrowest pattern that matches both a subject and all that `pattern` does."""
+    old, new = tokens(pattern), tokens(subject)
+    merged = [a if a == b else "*" for a, b in zip(old, new, strict=False)]
+    if len(old) != len(new) or old[-1] == ">":
+        merged[-1] = ">"
+    return ".".join(merged)
 
 
 class Arrival(msgspec.Struct, omit_defaults=True):
@@ -253,6 +306,7 @@ class State(ViewState, kw_only=True):
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     subs: dict[str, Subscription] = {}
     readers: dict[str, Subscription] = {}  # the clients of JetStream consumers
+    has_more_readers: bool = False  # some were forgotten, because there were more than MAX_CLIENTS
     consumers: Consumers = msgspec.field(default_factory=Consumers)
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     series: Series = msgspec.field(default_factory=Series)
@@ -260,6 +314,7 @@ class State(ViewState, kw_only=True):
     forgotten: list[
         str
     ] = []  # `keys_by_interest` keys of closed lab subscriptions that were pruned from `subs`
+    ended: list[Interest] = []  # the latest subscriptions that have ended, oldest first
     received: dict[str, int] = {}
     published: int = 0
     last_batch_at: float = -10.0  # when a batch of untraced messages was last received
@@ -316,11 +371,10 @@ class State(ViewState, kw_only=True):
         return sub.account or self.accounts.get(sub.client, "")
 
     def burst_reaches(self, account: str, patterns: list[str]) -> bool:
-        """Return whether a message of the current burst matches `patterns` in `account`."""
-        publishers = {client_account(self, name): name for name in self.burst.publishers}.values()
+        """Return whether a listed subject of the current burst matches `patterns` in `account`."""
         return any(
             reaches(self, publisher, subject, account, patterns)
-            for publisher in publishers
+            for publisher in self.burst.accounts.values()
             for subject in self.burst.subjects
         )
 

@@ -6,15 +6,18 @@ from collections import Counter
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
+from natslab.tape.observations.misses import Miss
 from natslab.tape.subject import example
 from natslab.views._accounts import stream_account
 from natslab.views._contract import Table
+from natslab.views._shares import format_count
 from natslab.views._unobserved import REMEDY
 from natslab.views.routing.counters import build_chart
+from natslab.views.routing.misses import explain_miss
 from natslab.views.routing.plan import build_plan
 from natslab.views.routing.rules import shown_rules
-from natslab.views.routing.state import GAP, LINKS, MAX_MESSAGES, Burst, Message, State, sub_sort_key
-from natslab.views.routing.verdicts import Run, Shown, select_shown
+from natslab.views.routing.state import GAP, LINKS, Burst, Message, State, sub_sort_key
+from natslab.views.routing.verdicts import Run, Shown, Verdict, select_shown
 
 MAX_TABLE_ROWS = 50  # subscriptions that get their own table row
 
@@ -90,13 +93,11 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
             return outcome
         if burst.count == 1:
             return _describe_reach(state, shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
-        runs = [(f"{pluralize(burst.count, 'message')} to ", "")]
-        if len(burst.subjects) == 1:
-            runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
+        runs = [(f"{_format_amount(burst)} to ", "")]
+        if burst.has_several_subjects:
+            runs.append((_format_subjects(burst), ""))
         else:
-            runs.append(
-                (f"{len(burst.subjects)}{'+' if len(burst.subjects) >= MAX_MESSAGES else ''} subjects", "")
-            )
+            runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
         return [*runs, (" were counted but not drawn individually.", "")]
     message = shown.message
     assert message is not None
@@ -114,6 +115,16 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
     if not shown.reached and message.is_trace_incomplete:
         return [subject, (" has an incomplete trace, which shows no delivery.", "")]
     return _describe_reach(state, shown, subject, verb)
+
+
+def _format_amount(burst: Burst) -> str:
+    """Return a burst's number of messages, for the beginning of a sentence."""
+    return format_count(burst.count, "message", is_partial=burst.has_more_messages).capitalize()
+
+
+def _format_subjects(burst: Burst) -> str:
+    """Return a burst's number of subjects, as in "3 subjects"."""
+    return format_count(len(burst.subjects), "subject", is_partial=burst.has_more_subjects)
 
 
 def _describe_silence(state: State, about: str) -> str:
@@ -140,12 +151,12 @@ def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
     """Return the headline for a burst that went to a stream, or whose outcome is open; else []."""
     is_one = burst.count == 1
     subject = fit(shown.subject, 240, "t15 mono"), "mono"
-    lead = [] if is_one else [(f"{pluralize(burst.count, 'message')} to ", "")]
-    lead.append(subject if len(burst.subjects) == 1 else ("several subjects", ""))
+    lead = [] if is_one else [(f"{_format_amount(burst)} to ", "")]
+    lead.append(("several subjects", "") if burst.has_several_subjects else subject)
     was = "was" if is_one else "were"
     if is_one and shown.reached and not burst.readers:
         return []
-    if burst.streams:
+    if burst.stored:
         verb = f"{was} stored in" if sum(burst.stored.values()) >= burst.count else "went to"
         stored = f" {verb} {_list_streams(list(burst.stored))}"
         if len(burst.stored) == 2 and min(burst.stored.values()) < burst.count:
@@ -168,17 +179,34 @@ def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
     return [*lead, (fit(ending, room, "t16"), "")]
 
 
-def _describe_consumers(shown: Shown, burst: Burst) -> list[str]:
-    """Return a sentence for each consumer that has delivered messages of a burst."""
-    shares: dict[str, list[str]] = {}
+def _describe_consumers(state: State, shown: Shown, burst: Burst) -> list[str]:
+    """Return sentences on what each consumer has delivered of a burst, and then redelivered."""
+    by_consumer: dict[tuple[str, int], list[Verdict]] = {}
     for v in shown.verdicts:
-        if count := burst.readers.get(v.sub.key):
-            share = f"{format_int(count) if burst.count > 1 else 'it'} to {short_name(v.sub.client)}"
-            shares.setdefault(v.sub.consumer, []).append(share)
-    return [
-        f"Consumer {short_name(key.rpartition('/')[2])} delivered {_abridge(texts, min(3, len(texts)))}."
-        for key, texts in shares.items()
-    ]
+        if v.has_received and v.sub.key in burst.readers:
+            by_consumer.setdefault((v.sub.consumer, v.sub.life), []).append(v)
+    sentences: list[str] = []
+    repeats: list[str] = []
+    for (key, life), verdicts in by_consumer.items():
+        lead = "Consumer" if state.consumers.by_key[key].life == life else "An earlier consumer"
+        lead += f" {short_name(key.rpartition('/')[2])}"
+        shares = [(short_name(v.sub.client), burst.readers[v.sub.key]) for v in verdicts]
+        if all(share.is_counted for _, share in shares):
+            first = _list_shares([(name, share.messages) for name, share in shares], burst)
+            again = _list_shares([(name, share.redelivered) for name, share in shares], burst)
+            sentences += [f"{lead} delivered {first}."] * bool(first)
+            repeats += [f"{lead} redelivered {again}."] * bool(again)
+        else:
+            total = pluralize(sum(v.sub.received for v in verdicts), "delivery", "deliveries")
+            names = _abridge([name for name, _ in shares], min(3, len(shares)))
+            sentences.append(f"{lead} has made {total} in all to {names}.")
+    return sentences + repeats
+
+
+def _list_shares(shares: list[tuple[str, int]], burst: Burst) -> str:
+    """Return how many messages of a burst went to which clients, as in "3 to ann and 2 to ben"."""
+    texts = [f"{'it' if burst.count == n == 1 else format_int(n)} to {name}" for name, n in shares if n]
+    return _abridge(texts, min(3, len(texts))) if texts else ""
 
 
 def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list[Run]:
@@ -189,8 +217,10 @@ def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list
         return [subject, (f" {verb} no subscribers{cause}.", "")]
     unknown = shown.unknown
     if not shown.reached:
-        if unknown and shown.message:
+        if unknown and shown.message and set(unknown) <= set(state.mqtt):
             return [subject, (" matches only MQTT clients, which traces do not include.", "")]
+        if unknown and shown.message:
+            return [subject, (" may have reached clients that were not observed.", "")]
         if unknown:
             return [subject, (" was not traced, so its recipients are unknown.", "")]
         if shown.existing_count == 1:
@@ -198,13 +228,11 @@ def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list
                 subject,
                 (f" {'would' if verb.startswith('would') else 'did'} not reach the only subscription.", ""),
             ]
-        return [subject, (f" {verb} none of {pluralize(shown.existing_count, 'subscription')}.", "")]
-    qualifier = "at least " if unknown else ""
-    subscriptions = pluralize(shown.existing_count, "subscription")
-    head = f" {verb} {qualifier}{format_int(shown.reached)} of {subscriptions}: "
+        return [subject, (f" {verb} none of {shown.subscriptions}.", "")]
+    head = f" {verb} {shown.qualifier}{format_int(shown.reached)} of {shown.subscriptions}: "
     available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
     names = _receiver_names(shown)
-    kept = len(names)
+    kept = min(len(names), 60)  # no more fit in a line
     while kept > 1 and text_width(_abridge(names, kept), "t16") > available:
         kept -= 1
     tail = _abridge(names, kept)
@@ -246,7 +274,7 @@ def build_note(state: State, shown: Shown) -> list[Run]:
         for stream, error in sorted(shown.burst.refused.items()):
             it = "it" if shown.burst.count == 1 else "every message"
             pieces.append([(f"{sanitize_text(stream)} did not store {it}: {sanitize_text(error)}.", "")])
-        pieces += [[(text, "")] for text in _describe_consumers(shown, shown.burst)]
+        pieces += [[(text, "")] for text in _describe_consumers(state, shown, shown.burst)]
         if shown.burst.bulk:
             pieces.append(
                 [("Tracing every message would be too slow, so these are the clients' exact counts.", "")]
@@ -302,6 +330,14 @@ def _describe_stored(burst: Burst) -> str:
     return f"{sanitize_text(counts)} of {format_int(burst.count)}" if stored else ""
 
 
+def find_miss(state: State, shown: Shown) -> Miss | None:
+    """Return why the message reached nobody; None if anyone may have got it, or the cause is unknown."""
+    message = shown.message
+    if message is None or message.outcome != "nobody" or message.captured or message.is_trace_incomplete:
+        return None
+    return None if shown.unknown else explain_miss(state, message, shown.verdicts)
+
+
 def _explain_message(state: State, shown: Shown, message: Message) -> list[list[Run]]:
     """Return the note's candidate sentences on a traced message as lists of runs, most important first."""
     pieces: list[list[Run]] = []
@@ -344,37 +380,32 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
         )
     if message.dry:
         pieces.append([("This was a dry run, so nothing was delivered or stored.", "")])
-    isolated = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
-    if isolated is not None:
-        client, account = short_name(isolated.sub.client, 24), short_name(isolated.account, 24)
-        pieces.append(
-            [
-                (
-                    f"{client} subscribes in account {account}, but the message stayed in the publisher's "
-                    "account.",
-                    "",
-                )
-            ]
-        )
+    miss = find_miss(state, shown)
+    # The sentences on a SUB and on a mapping are also given when the message reached others.
+    causes = [[(sanitize_text(miss.brief), "")]] if miss and not unflushed and miss.topic != "mapped" else []
+    pieces += [] if message.mapped_to else causes
     route = describe_route(state, shown, message)
     if route:
         pieces.append([(route, "")])
     if message.mapped_to:
         piece = [("It was published as ", ""), (fit(message.published_as, 240, "t12 mono"), "mono")]
         pieces.append([*piece, (f" and mapped by the server{'; ' + copy if copy else ''}.", "")])
+        pieces += causes
     pieces += shares
     if not shown.reached and not shown.unknown:
         if copy:
             if not message.mapped_to:
                 pieces.append([(f"No core subscriber received it, but {copy}.", "")])
-        elif message.dry or message.is_trace_incomplete or isolated or unflushed:
+        elif message.dry or message.is_trace_incomplete or unflushed:
             pass
+        elif miss and miss.topic in ("other account", "denied", "withheld", "no echo"):
+            pass  # a subscription did match
         elif state.is_attached:  # a trace does not say whether it was a request
             pieces.append([("Its trace lists no recipients.", "")])
-        elif missed := next((v for v in shown.verdicts if v.matched and v.why), None):
-            pieces.append(
-                [(f"{short_name(missed.sub.client)} missed it: {sanitize_text(missed.reason)}.", "")]
-            )
+        elif missed := next((v for v in shown.verdicts if v.matched), None):
+            if missed.why and not miss:
+                text = f"{short_name(missed.sub.client)} missed it: {sanitize_text(missed.reason)}."
+                pieces.append([(text, "")])
         elif any(h.step == "egress" and (h.error or h.via not in LINKS) for h in message.hops):
             pass  # something matched that is not shown
         elif message.is_request:
@@ -468,7 +499,8 @@ def table(state: State) -> Table:
     rest = ordered[MAX_TABLE_ROWS:]
     if rest:
         share = (
-            f"{format_int(sum(v.has_received for v in rest))} of {format_int(len(rest))}"
+            "at least " * any(v.unknown for v in rest)
+            + f"{format_int(sum(v.has_received for v in rest))} of {format_int(len(rest))}"
             if has_message
             else ""
         )
@@ -484,15 +516,14 @@ def table(state: State) -> Table:
         )
         keys.append(plan.keys[rest[0].sub.key])
     note = "".join(t for t, _ in build_note(state, shown))
-    qualifier = "at least " if shown.unknown else ""
-    reached = f"{qualifier}{format_int(shown.reached)} of {format_int(shown.existing_count)}" if rows else ""
+    existing = "at least " * shown.is_partial + format_int(shown.existing_count)
+    reached = f"{shown.qualifier}{format_int(shown.reached)} of {existing}" if rows else ""
     if shown.unknown and not shown.reached:
         reached = "unknown"
     if not has_message and not state.published and any(v.sub.received for v in shown.verdicts):
         reached = ""  # there is no message to inspect
     if shown.burst is not None:
-        subjects = pluralize(len(shown.burst.subjects), "subject")
-        note = f"{pluralize(shown.burst.count, 'message')} to {subjects}. {note}"
+        note = f"{_format_amount(shown.burst)} to {_format_subjects(shown.burst)}. {note}"
     if rows or has_message:
         total = format_int(sum(v.sub.received for v in shown.verdicts))
         subject = shown.subject or (shown.message.published_as if shown.message else "")

@@ -14,15 +14,15 @@ from msgspec.structs import replace
 from natslab._util.subjects import has_empty_token
 from natslab._util.text import format_int, pluralize
 from natslab.tape.event import COPYING_CONSUMERS, Hop
+from natslab.tape.observations.misses import MAX_RACE
 from natslab.tape.subject import matches, tokens
 from natslab.views._accounts import client_account, has_interest
 from natslab.views._consumers import Consumer
-from natslab.views.routing.state import LINKS, MAX_MESSAGES, Burst, Message, State, Subscription
+from natslab.views._shares import format_count
+from natslab.views.routing.state import LINKS, Burst, Message, Share, State, Subscription
 
 Run = tuple[str, str]
 
-#: Seconds in which a subscribe may be overtaken by a publish on another connection.
-RACE = 0.1
 #: Stands for the publisher of an arrival that no single stream has republished.
 UNKNOWN_PUBLISHER = "unknown"
 
@@ -44,6 +44,7 @@ class Verdict:
     missed: str = ""  # its server, if the message never got there
     account: str = ""  # its account, if that alone kept the message from it
     unknown: bool = False  # it may have got it: deliveries to this client are not observable
+    is_traced: bool = False  # although that is `unknown`, the trace's count of deliveries includes it
     unflushed: bool = False  # its client had subscribed, but the server did not know yet
 
     @property
@@ -73,12 +74,23 @@ class Shown:
     verdicts: list[Verdict]
     hidden: int  # number of internal subscriptions not shown
     unreported: bool = False  # `burst` stands for `State.arrival`, which no lab client published
+    is_partial: bool = False  # there are more subscriptions than verdicts
 
     @property
     def existing_count(self) -> int:
         """The number of subscriptions that existed when the message was published."""
         # A subscription that the trace reached existed, even if nothing else reported it.
         return max(sum(v.existed for v in self.verdicts), self.reached)
+
+    @property
+    def subscriptions(self) -> str:
+        """The text for `existing_count`, such as "3 subscriptions"."""
+        return format_count(self.existing_count, "subscription", is_partial=self.is_partial)
+
+    @property
+    def qualifier(self) -> str:
+        """The words "at least " if `reached` is only a lower bound; else ""."""
+        return "at least " * (self.is_partial or any(v.unknown and not v.is_traced for v in self.verdicts))
 
     @property
     def reached(self) -> int:
@@ -117,12 +129,13 @@ def select_shown(state: State) -> Shown:
     readers: dict[str, list[Subscription]] = {}
     for reader in state.readers.values():
         readers.setdefault(reader.consumer, []).append(reader)
+    shown.is_partial = state.has_more_readers
+    deliver_subjects, verdicts = set(), []
     for key, consumer in state.consumers.by_key.items():
-        if verdicts := _judge_readers(state, shown, consumer, readers.get(key, [])):
-            others = [
-                v for v in shown.verdicts if v.sub.consumer or v.sub.subject != consumer.deliver_subject
-            ]
-            shown.verdicts = others + verdicts
+        if judged := _judge_readers(state, shown, consumer, readers.get(key, [])):
+            deliver_subjects.add(consumer.deliver_subject)
+            verdicts += judged
+    shown.verdicts = [v for v in shown.verdicts if v.sub.subject not in deliver_subjects] + verdicts
     return shown
 
 
@@ -131,18 +144,28 @@ def _judge_readers(
 ) -> list[Verdict]:
     """Return the verdicts on a consumer's clients, or on the consumer itself if it has none to show."""
     message, burst = shown.message, shown.burst or Burst()
-    is_stored = consumer.stream in (message.seqs if message else burst.streams)
+    streams = message.seqs.keys() if message else burst.streams.keys()
+    is_stored = consumer.stream in streams
+    is_copied = not is_stored and bool(state.consumers.find_upstream(consumer.stream) & streams)
     patterns = [p for p in state.consumers.patterns(consumer) if state.concerns(p) and not state.hides(p)]
-    if not patterns or (consumer.reads_bucket and not is_stored):
+    if not patterns or (consumer.reads_bucket and not (is_stored or is_copied)):
         return []
-    matching = [p for p in patterns if any(matches(p, s) for s in burst.subjects or [shown.subject])]
+    matching = [p for p in patterns if (burst.may_match(p) if shown.burst else matches(p, shown.subject))]
+    if consumer.stream in state.consumers.renaming and (is_stored or is_copied):
+        matching = matching or patterns
     pattern, verdicts = (matching or patterns)[0], []
+    record = state.ledger.consumers.get(consumer.key)
+    before = burst.streams[consumer.stream][0] if consumer.stream in burst.streams else 0
     for reader in readers:
-        got = message.seqs.get(consumer.stream) in reader.seqs if message else reader.key in burst.readers
-        if got or (reader.open and not consumer.deleted):
+        is_current = reader.life == consumer.life and not consumer.deleted
+        share = burst.readers.get(reader.key)
+        if share and not share.is_counted and is_current and record and 0 < record.delivered <= before:
+            share = None  # its batches had only older messages
+        got = reader.key in message.receipts if message else share is not None
+        if got or (reader.open and is_current):
             sub = replace(reader, subject=pattern, queue=consumer.deliver_group)
-            sub.burst = burst.readers.get(reader.key, 0)
-            verdicts.append(Verdict(sub, is_stored, got, got, note=f"via consumer {consumer.name}"))
+            sub.burst = (share or Share()).messages
+            verdicts.append(Verdict(sub, is_stored or got, got, got, note=f"via consumer {consumer.name}"))
     if (
         not verdicts
         and is_stored
@@ -151,13 +174,13 @@ def _judge_readers(
     ):
         sub = Subscription(f"consumer {consumer.name}", 0, pattern, consumer=consumer.key, spans=[(0, 0)])
         verdicts.append(Verdict(sub, True, False, False))
-    is_served = any(v.has_received for v in verdicts)
+    is_served = any(v.has_received and v.sub.life == consumer.life for v in verdicts)
     for v in verdicts:
         if v.has_received or not shown.subject:
             continue
         if not matching:
-            _explain_mismatch(v, shown.subject)
-        elif consumer.unattributed and is_stored:
+            _explain_no_match(v, shown)
+        elif (consumer.unattributed and (is_stored or is_copied)) or (message and is_copied):
             v.unknown, v.note = True, "receiver not observed"
         else:
             v.matched, v.why = (
@@ -165,6 +188,14 @@ def _judge_readers(
                 [("went to another client" if is_served else "no delivery seen", "")],
             )
     return verdicts
+
+
+def _explain_no_match(v: Verdict, shown: Shown) -> None:
+    """Set why a verdict's pattern matches neither the shown message nor any message of the shown burst."""
+    if shown.burst and shown.burst.has_several_subjects:
+        v.why = [("matches none of them", "")]
+    else:
+        _explain_mismatch(v, shown.subject)
 
 
 def _select_core(state: State) -> Shown:
@@ -187,41 +218,39 @@ def _select_core(state: State) -> Shown:
         if chosen is None:  # a client reports only later that a subscription has ended at its limit
             subs = [s for s in subs if not 0 < s.limit <= s.received or matches(s.subject, message.subject)]
         return Shown(message, None, message.subject, build_verdicts(state, message, subs), hidden)
-    subject = burst.subject if burst is not None else ""
-    verdicts = []
-    for sub in subs:
-        if not sub.open and not (burst and sub.burst):
-            continue
-        v = Verdict(
-            sub,
-            True,
-            bool(subject) and not has_empty_token(subject) and matches(sub.subject, subject),
-            burst is not None and _got_burst(state, burst, sub),
-        )
-        if burst is not None:
-            if v.has_received:
-                v.note = f"+{format_int(sub.burst)}"
-            elif not v.matched and (sub.is_external or sub.since <= burst.t):
-                _explain_mismatch(v, subject)
-            elif not sub.is_external and sub.since > burst.t:
-                v.existed, v.matched, v.why = False, False, [("subscribed later", "")]
-            elif not sub.is_external and (account := state.account_of(sub)):
-                accounts = {state.accounts.get(name, account) for name in burst.publishers}
-                if account not in accounts:
-                    _mark_other_account(v, account)
-        verdicts.append(v)
-    if burst is not None:
-        served = {state.queue_of(v.sub) for v in verdicts if v.has_received and v.sub.queue}
-        for v in verdicts:
-            matching = v.sub.is_external and state.burst_reaches(
-                client_account(state, v.sub.client), [v.sub.subject]
-            )
-            # One message goes to one member of a queue group.
-            taken = burst.count == 1 and state.queue_of(v.sub) in served
-            if matching and not taken:
-                v.unknown, v.note = True, "external client"
-                v.why, v.short, v.fail = [], [], -1
-    return Shown(None, burst, subject, verdicts, hidden)
+    if burst is None:
+        return Shown(None, None, "", [Verdict(sub, True, False, False) for sub in subs if sub.open], hidden)
+    shown = Shown(None, burst, burst.subject, [], hidden)
+    shown.verdicts = [_judge_burst(state, shown, burst, sub) for sub in subs if sub.open or sub.burst]
+    served = {state.queue_of(v.sub) for v in shown.verdicts if v.has_received and v.sub.queue}
+    for v in (v for v in shown.verdicts if v.sub.is_external):
+        account = client_account(state, v.sub.client)
+        may_match = state.burst_reaches(account, [v.sub.subject]) or (v.matched and account in burst.accounts)
+        # One message goes to one member of a queue group.
+        if may_match and not (burst.count == 1 and state.queue_of(v.sub) in served):
+            v.unknown, v.note = True, "external client"
+            v.why, v.short, v.fail = [], [], -1
+    return shown
+
+
+def _judge_burst(state: State, shown: Shown, burst: Burst, sub: Subscription) -> Verdict:
+    """Return the verdict on whether a subscription got any message of the shown burst."""
+    if sub.burst > burst.count and not burst.has_more_messages:  # it got other messages too
+        sub = replace(sub, burst=burst.count)
+    v = Verdict(sub, True, burst.may_match(sub.subject), _got_burst(state, burst, sub))
+    if v.has_received:
+        v.note = f"+{format_int(sub.burst)}"
+    elif not v.matched and (sub.is_external or sub.since <= burst.t):
+        _explain_no_match(v, shown)
+    elif not sub.is_external and sub.since > burst.t:
+        v.existed, v.matched, v.why = False, False, [("subscribed later", "")]
+    elif sub.is_external:
+        pass
+    elif client_account(state, sub.client) not in burst.accounts:
+        _mark_other_account(v, client_account(state, sub.client))
+    elif not any(matches(sub.subject, subject) for subject in burst.subjects):
+        v.matched, v.why = False, [("no receipt seen", "")]  # only an unlisted subject could match it
+    return v
 
 
 def _select_arrival(state: State, subs: list[Subscription], hidden: int) -> Shown:
@@ -249,7 +278,8 @@ def _select_arrival(state: State, subs: list[Subscription], hidden: int) -> Show
         verdicts.append(v)
     streams = state.find_republishers(arrival.account, arrival.subject)
     count, publisher = max([1, *copies.values()]), streams[0] if len(streams) == 1 else UNKNOWN_PUBLISHER
-    burst = Burst(arrival.n, arrival.t, count, {arrival.subject: count}, {publisher: count})
+    burst = Burst(arrival.n, arrival.t)
+    burst.add(publisher, arrival.account, arrival.subject, count)
     return Shown(None, burst, arrival.subject, verdicts, hidden, unreported=True)
 
 
@@ -269,16 +299,13 @@ def _matching_subs(message: Message, subs: list[Subscription]) -> list[Subscript
 
 def _got_burst(state: State, burst: Burst, sub: Subscription) -> bool:
     """Return whether a subscription received messages during the burst that could belong to it."""
-    if not sub.burst or burst.mapped or len(burst.subjects) >= MAX_MESSAGES:
+    if sub.burst <= 0 or burst.mapped:
         return sub.burst > 0
-    if any(matches(sub.subject, subject) for subject in burst.subjects):
+    if burst.may_match(sub.subject):
         return True
     # A mapping or an import by another account gives it a different subject.
-    accounts = {state.accounts.get(name) for name in burst.publishers}
     sources = [source for rules in state.rules.values() for source in rules]
-    return state.accounts.get(sub.client) not in accounts or any(
-        matches(source, subject) for source in sources for subject in burst.subjects
-    )
+    return client_account(state, sub.client) not in burst.accounts or any(map(burst.may_match, sources))
 
 
 def _mark_other_account(v: Verdict, account: str) -> None:
@@ -292,7 +319,7 @@ def _mark_other_account(v: Verdict, account: str) -> None:
 
 def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
     """Return a Verdict on the traced message for each subscription that existed then or is open now."""
-    trace, receipts = _Trace(state, message), set(message.receipts)
+    trace, receipts = _Trace(state, message), message.receipts
     deliveries: dict[tuple[str, str, str], list[Hop]] = {}
     for step in message.hops:
         if step.step == "egress" and step.via not in LINKS:
@@ -350,6 +377,11 @@ class _Trace:
         v = Verdict(sub, existed, matched, hop is not None and not hop.error, hop)
         if hop is not None:
             self._explain_delivery(v, hop)
+        elif len(self.message.hops) >= state.most_hops and matched and not state.is_attached:
+            # The trace has more deliveries than are kept, so only the client can tell.
+            v.has_received = sub.key in self.message.receipts or self.message.id in sub.in_flight
+            if not v.has_received:
+                v.unknown, v.is_traced, v.why = True, True, [("trace is too long", "")]
         elif self.routed and has_empty_token(subject):
             v.matched = False
             _explain_mismatch(v, subject)
@@ -439,7 +471,7 @@ class _Trace:
             v.why = [("not permitted", "")]
         elif is_local and not self.crossed and (sub.unconfirmed or sub.confirmed > self.message.n):
             v.unflushed, v.why = True, [("SUB had not arrived", "")]
-        elif self.began - sub.since < RACE and sub.client != self.message.publisher:
+        elif self.began - sub.since < MAX_RACE and sub.client != self.message.publisher:
             v.why = [("subscribed at the same time", "")]
 
 

@@ -125,14 +125,20 @@ def _handle_message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
             endpoint.open.clear()  # their replies may be among the messages that were only counted
         elif event.sid == endpoint.sid:
             endpoint.arrived += event.count
+            endpoint.has_more_open = True
     elif isinstance(event, Pub):
         if event.subject in endpoint.open:
             _record_reply(endpoint, event)
     elif event.sid == endpoint.sid:
         endpoint.arrived += 1
         if event.reply:
-            endpoint.open[event.reply] = [*endpoint.open.get(event.reply, [])[-MAX_PENDING:], event.t]
+            arrivals = endpoint.open.setdefault(event.reply, [])
+            arrivals.append(event.t)
+            if len(arrivals) > MAX_PENDING:
+                endpoint.has_more_open = True
+                del arrivals[0]
             if len(endpoint.open) > MAX_PENDING:
+                endpoint.has_more_open = True
                 del endpoint.open[next(iter(endpoint.open))]
 
 

@@ -30,6 +30,7 @@ class Endpoint(msgspec.Struct, kw_only=True):
     failed: int = 0  # replies with an error header
     last_error: str = ""
     open: dict[str, list[float]] = {}  # reply subject -> when its requests arrived
+    has_more_open: bool = False  # some requests were only counted, or forgotten before their reply
     answers: list[tuple[float, bool]] = []  # the newest replies: (latency in seconds, is an error)
 
     @property
@@ -46,6 +47,11 @@ class Endpoint(msgspec.Struct, kw_only=True):
     def unanswered(self) -> int:
         """The number of requests that were seen to arrive and have no reply yet."""
         return sum(map(len, self.open.values()))
+
+    @property
+    def may_have_more_unanswered(self) -> bool:
+        """Whether `unanswered` is a lower bound: not all requests were matched, or counted as handled."""
+        return self.has_more_open and self.num_requests < self.arrived
 
     @property
     def latency(self) -> float:
@@ -72,6 +78,11 @@ class State(ViewState, kw_only=True):
     instances: dict[str, Instance] = {}
     on: dict[str, list[str]] = {}  # connected client -> ids of its instances
     seen: int = 0  # instances so far
+
+    @property
+    def has_forgotten(self) -> bool:
+        """Whether ended instances were evicted, so that totals over all instances are lower bounds."""
+        return self.seen > len(self.instances)
 
     @property
     def services(self) -> dict[str, list[Instance]]:

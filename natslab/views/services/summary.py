@@ -11,6 +11,7 @@ from natslab.tape.observations import Observation
 from natslab.tape.subject import matches
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._faults import is_fault
+from natslab.views._shares import format_count
 from natslab.views.services.state import (
     Endpoint,
     Instance,
@@ -50,10 +51,12 @@ def format_counts(stats: list[Endpoint]) -> str:
     return f"{pluralize(requests, 'request')}, {pluralize(errors, 'error') if errors else 'no errors'}"
 
 
-def _format_running(instances: list[Instance]) -> str:
+def _format_running(state: State, instances: list[Instance]) -> str:
     """Return how many instances are running, e.g. "3 instances" or "2 of 3 instances"."""
     alive = sum(not instance.gone for instance in instances)
-    return ("" if alive == len(instances) else f"{alive} of ") + pluralize(len(instances), "instance")
+    if alive == len(instances):
+        return pluralize(alive, "instance")
+    return f"{alive} of {format_count(len(instances), 'instance', is_partial=state.has_forgotten)}"
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -79,8 +82,15 @@ def describe(state: State) -> tuple[str, str]:
         if len(services) == 1
         else f"{len(services)} services are running"
     )
-    sentence, stats = f"{subject} on {_format_running(instances)}.", endpoints_of(instances)
-    totals = f"So far: {format_counts(stats)}." if stats else ""
+    sentence, stats = f"{subject} on {_format_running(state, instances)}.", endpoints_of(instances)
+    running = sum(any(not instance.gone for instance in hull.instances) for hull in services)
+    if running < len(services) > 1:
+        verb = "is" if running == 1 else "are"
+        sentence = (
+            f"{running} of {len(services)} services {verb} running, on {_format_running(state, instances)}."
+        )
+    lead = "Without the earliest instances" if state.has_forgotten else "So far"
+    totals = f"{lead}: {format_counts(stats)}." if stats else ""
     notes = [
         note
         for find in (
@@ -108,7 +118,9 @@ def _stats_hint(state: State, instances: list[Instance]) -> str:
 def _warn_queue_groups(hull: ServicePanel) -> Iterator[str]:
     """Yield a warning for each endpoint that running instances serve in different queue groups."""
     for subject in hull.subjects:
-        serving = [instance for instance in hull.rows if not instance.gone and subject in instance.endpoints]
+        serving = [
+            instance for instance in hull.instances if not instance.gone and subject in instance.endpoints
+        ]
         if len({instance.endpoints[subject].queue for instance in serving} - {""}) > 1:
             yield (
                 f"{short_name(subject, 30)} has several queue groups, and each of them receives every "
@@ -150,6 +162,8 @@ def _warn_ended(hull: ServicePanel) -> Iterator[str]:
             yield f"{name} {instance.gone} before replying to all the requests it had received."
         elif instance.gone == "died":
             yield f"{name} died."
+        elif any(e.may_have_more_unanswered for e in endpoints_of([instance])):
+            continue
         elif instance.gone and any(e.answered for e in endpoints_of([instance])) and has_unanswered:
             yield f"{name} replied to all before stopping."
 
@@ -197,8 +211,11 @@ def table(state: State) -> Table:
             result.rows += rows.values()
             result.keys += rows
     if instances := [instance for hull in services for instance in hull.instances]:
-        cells = [pluralize(len(services), "service"), _format_running(instances)]
-        result.rows.append([*cells, *[""] * 4, *_count_cells(endpoints_of(instances)), "", ""])
+        cells = [pluralize(len(services), "service"), _format_running(state, instances)]
+        counts = _count_cells(endpoints_of(instances))
+        if state.has_forgotten:
+            counts = [text and f"at least {text.removeprefix('at least ')}" for text in counts]
+        result.rows.append([*cells, *[""] * 4, *counts, "", ""])
         result.keys.append("all")
         result.apart.append("all")
     return result
@@ -207,6 +224,8 @@ def table(state: State) -> Table:
 def _count_cells(stats: list[Endpoint]) -> list[str]:
     """Return the total requests, errors and unanswered requests as table cells; "" where unknown."""
     requests, errors, unanswered = map(format_int, _sum_counts(stats)) if stats else ("", "", "")
+    if any(e.may_have_more_unanswered for e in stats):
+        unanswered = f"at least {unanswered}" if any(e.unanswered for e in stats) else ""
     return [requests, errors, unanswered if any(e.sid for e in stats) else ""]
 
 
