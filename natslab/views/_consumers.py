@@ -7,6 +7,7 @@ delivered to them.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from operator import attrgetter
 from typing import NamedTuple
 
 import msgspec
@@ -19,6 +20,8 @@ from natslab.views._contract import ViewState
 
 MAX_CONSUMERS, MAX_INBOXES = 2_000, 10_000
 
+_EVENTS = frozenset((Deliver, Many, Sub, Conn, Snap))
+_get_kind = attrgetter("kind")
 _LIFECYCLE = frozenset((*NEW_LIFE, "deleted", "ended"))
 
 
@@ -98,6 +101,10 @@ class Consumers(msgspec.Struct, omit_defaults=True):
         """Return the consumer that delivers to an open subscription, or None."""
         inbox = self.inboxes.get(f"{client}/{sid}")
         return self.by_key.get(inbox.consumer) if inbox else None
+
+    def is_affected(self, state: ViewState, event: Event) -> bool:
+        """Return whether `fold` needs an event that the ledger has just applied. Most can be skipped."""
+        return type(event) in _EVENTS or not _LIFECYCLE.isdisjoint(map(_get_kind, state.ledger.entries))
 
     def fold(self, state: ViewState, event: Event) -> Iterator[Receipt]:
         """Apply an event, and yield what it shows about the consumers' clients."""

@@ -17,6 +17,10 @@ def subscribe(pattern, client="audit", account="A", **fields):
     return [Conn(client=client, no=2, account=account), Sub(client=client, sid=1, subject=pattern, **fields)]
 
 
+def come_and_go(pattern):
+    return [*subscribe(pattern, "visitor"), *subscribe(pattern, "visitor", state="closed")]
+
+
 def miss(subject):
     return [
         Conn(client="shop", no=1, account="A"),
@@ -48,6 +52,9 @@ def replay(view, events):
         ("mismatch", [*subscribe("orders.>"), *miss("orders")]),
         ("mismatch", [*subscribe("Orders"), *miss("orders")]),
         ("ended", [*subscribe("orders"), *subscribe("orders", state="closed"), *miss("orders")]),
+        ("mismatch", [*subscribe("orders.>"), *come_and_go(">"), *miss("orders")]),
+        ("mismatch", [*come_and_go("orders"), *subscribe("order"), *miss("orders")]),
+        ("other account", [*come_and_go("orders"), *subscribe("orders", account="B"), *miss("orders")]),
         ("late subscriber", [*miss("orders"), *subscribe("orders")]),
         ("other account", [*subscribe("orders", account="B"), *miss("orders")]),
     ],

@@ -103,13 +103,22 @@ def explain_miss(
         if former:
             return renamed
     routed = message._replace(subject=subject)
+    near_miss = _find_near_miss(routed, listening, streams)
+    if near_miss:
+        matching = [each for each in matching if not _is_superseded(each, near_miss, message)]
     return (
-        _explain_ended(routed, matching)
+        _explain_other_account(routed, plain)
+        or _explain_ended(routed, matching)
         or _explain_late(routed, matching, listening, streams)
-        or _explain_other_account(routed, plain)
-        or _find_near_miss(routed, listening, streams)
+        or near_miss
         or renamed
     )
+
+
+def _is_superseded(interest: Interest, near_miss: Miss, message: Undelivered) -> bool:
+    """Return whether an ended subscription says less than a near miss: it was a tap, or that came later."""
+    is_older = near_miss.interest is not None and interest.closed < near_miss.interest.opened
+    return interest.closed < message.n and (is_older or interest.pattern == ">")
 
 
 def _is_live(interest: Interest, message: Undelivered) -> bool:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import math
 from collections import Counter
+from collections.abc import Callable
 from itertools import pairwise
+from typing import Any
 
 from msgspec.structs import replace
 
 from natslab.tape.event import Conn, Deliver, Drop, End, Event, Hop, Many, Mark, Pub, Recv, Server, Snap, Sub
 from natslab.tape.subject import overlaps
 from natslab.views._accounts import client_account, has_interest
-from natslab.views._consumers import Receipt
+from natslab.views._consumers import Consumer, Receipt
 from natslab.views._contract import fold_common
 from natslab.views._shares import list_subjects
 from natslab.views.queue.groups import (
@@ -55,35 +57,30 @@ def fold(state: State, event: Event) -> None:
     if state.is_attached:
         state.traffic.fold(event)
         return
-    state.unobserved.fold(event)
-    receipts = list(state.consumers.fold(state, event))
-    for receipt in receipts:
-        _on_receipt(state, receipt, event)
-    if receipts and not isinstance(event, Snap):
-        return
-    if isinstance(event, Sub):
-        _on_sub(state, event)
-    elif isinstance(event, Conn):
-        _on_conn(state, event)
-    elif isinstance(event, Pub):
-        if not event.dry:
-            _on_pub(state, event)
-    elif isinstance(event, Recv):
-        _on_recv(state, event)
-    elif isinstance(event, Hop):
-        _on_hop(state, event)
-    elif isinstance(event, Many):
-        _on_many(state, event)
-    elif isinstance(event, End) and event.outcome == "nobody" and event.id in state.messages:
+    if state.consumers.is_affected(state, event):
+        state.unobserved.fold(event)
+        receipts = list(state.consumers.fold(state, event))
+        for receipt in receipts:
+            _on_receipt(state, receipt, event)
+        if receipts and type(event) is not Snap:
+            return
+    if handler := _HANDLERS.get(type(event)):
+        handler(state, event)
+
+
+def _on_end(state: State, event: End) -> None:
+    """Count a message that reached nobody for each group that should have got it."""
+    if event.outcome == "nobody" and event.id in state.messages:
         for name, due in state.messages[event.id].due.items():
             state.groups[name].unserved += not due.to
-    elif isinstance(event, Drop):
-        _on_drop(state, event)
-    elif isinstance(event, Snap) and event.what == "connz":
-        _on_connz(state, event)
-    elif isinstance(event, Server):
-        state.clusters[event.name] = event.cluster
-    elif isinstance(event, Mark) and "--count" in event.text:
+
+
+def _on_server(state: State, event: Server) -> None:
+    state.clusters[event.name] = event.cluster
+
+
+def _on_mark(state: State, event: Mark) -> None:
+    if "--count" in event.text:
         begin_round(state)  # a notebook that runs all cells makes no pause
 
 
@@ -92,20 +89,24 @@ def _is_wanted(state: State, queue: str, pattern: str) -> bool:
     return not state.of or any(name == queue or overlaps(name, pattern) for name in state.of)
 
 
+def _overlaps_filters(state: State, consumer: Consumer) -> bool:
+    patterns = filter(None, [*state.consumers.patterns(consumer), consumer.deliver_subject])
+    return any(_is_wanted(state, consumer.deliver_group, pattern) for pattern in patterns)
+
+
 def _on_receipt(state: State, receipt: Receipt, event: Event) -> None:
     """Count a consumer's deliveries in the lane of their client, unless the filters exclude the consumer."""
     consumer, _, count = receipt
-    if consumer.name not in state.of and consumer.stream not in state.of:
-        patterns = filter(None, [*state.consumers.patterns(consumer), consumer.deliver_subject])
-        if consumer.reads_bucket or not any(_is_wanted(state, consumer.deliver_group, p) for p in patterns):
-            return
+    is_named = consumer.name in state.of or consumer.stream in state.of
+    if not is_named and (consumer.reads_bucket or (state.of and not _overlaps_filters(state, consumer))):
+        return
     group, lane = _join_consumer(state, receipt, event.t)
     if not count:
         return
     lane.count += count
     group.total += count
     state.change.record("shared", lane.label, event.t)
-    if not isinstance(event, Deliver):
+    if type(event) is not Deliver:
         lane.bulk += count
         group.bulk += count
         group.issued += count
@@ -140,11 +141,12 @@ def _join_consumer(state: State, receipt: Receipt, t: float) -> tuple[Group, Lan
             del (other.lanes if other else state.copies)[lane.label]
             if other and not other.lanes and not other.issued:
                 del state.groups[other.name]
-    group, patterns = ensure_consumer_group(state, consumer), state.consumers.patterns(consumer)
+    group = ensure_consumer_group(state, consumer)
     sid = inbox.sid if consumer.deliver_subject else -1  # a pull client may use a new inbox for each fetch
     known = _find_lane(group.lanes, inbox.client, sid)
     if known and sid in known.subs:
         return group, known
+    patterns = state.consumers.patterns(consumer)
     lane = known if known and -1 in known.subs else _ensure_lane(group.lanes, inbox.client, patterns[0])
     lane.subs, lane.patterns, lane.is_external = {sid: patterns[0]}, list(patterns), inbox.is_external
     _revive(lane, t)
@@ -317,7 +319,7 @@ def _on_pub(state: State, event: Pub) -> None:
     If any group should get it, also store it in `state.messages`, and count it for its publisher and, with
     several groups, in `state.twice`. Internal subjects are ignored.
     """
-    if _is_internal(event.subject):
+    if event.dry or _is_internal(event.subject):
         return
     due = {group.name: Due(n=group.issued, candidates=among) for group, among in _issue(state, event, 1)}
     if due:
@@ -566,12 +568,11 @@ def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
     while at and brick.n and lane.bricks[at - 1].n > brick.n:
         at -= 1
     lane.bricks.insert(at, brick)
-    if len(lane.bricks) <= MIN_BRICKS:
-        return
-    lanes = len(state.copies) + sum([len(group.lanes) for group in state.groups.values()])
-    excess = max(0, len(lane.bricks) - max(MIN_BRICKS, min(160, MAX_BRICKS // (1 + lanes))))
-    lane.unlisted += sum(each.state == "way" for each in lane.bricks[:excess])
-    del lane.bricks[:excess]
+    if lane.count % MIN_BRICKS == 1:  # counting the lanes for every message would be quadratic
+        lanes = len(state.copies) + sum(len(group.lanes) for group in state.groups.values())
+        state.max_bricks = max(MIN_BRICKS, min(160, MAX_BRICKS // (1 + lanes)))
+    while len(lane.bricks) > state.max_bricks:
+        lane.unlisted += lane.bricks.pop(0).state == "way"
 
 
 def _on_many(state: State, event: Many) -> None:
@@ -640,6 +641,8 @@ def _add_expected(state: State, group: Group, lane: Lane, event: Many) -> None:
 
 def _on_connz(state: State, event: Snap) -> None:
     """Update external clients' lanes and their groups' totals from a connz report's subscription counts."""
+    if event.what != "connz":
+        return
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
         for sub in conn.get("subscriptions") or []:
@@ -710,3 +713,18 @@ def _find_lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
 def _is_internal(subject: str) -> bool:
     """Return whether a subject belongs to an inbox, to natslab itself or to a "$" system API."""
     return subject.startswith(("_INBOX.", "_NATSLAB.", "$"))
+
+
+_HANDLERS: dict[type, Callable[[State, Any], None]] = {
+    Sub: _on_sub,
+    Conn: _on_conn,
+    Pub: _on_pub,
+    Recv: _on_recv,
+    Hop: _on_hop,
+    Many: _on_many,
+    End: _on_end,
+    Drop: _on_drop,
+    Snap: _on_connz,
+    Server: _on_server,
+    Mark: _on_mark,
+}

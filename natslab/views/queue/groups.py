@@ -60,9 +60,7 @@ def join_group(state: State, client: str, queue: str, pattern: str) -> Group:
 def ensure_consumer_group(state: State, consumer: Consumer) -> Group:
     """Return the group of a consumer's clients. A new one is called by its deliver group, or its name."""
     key = consumer.key
-    group = next(
-        (group for group in state.groups.values() if group.consumer == key and not group.is_replaced), None
-    )
+    group = state.groups.get(state.consumer_groups.get(key, ""))
     if group is not None and group.life != consumer.life:
         _retire(state, group)
         group = None
@@ -75,6 +73,7 @@ def ensure_consumer_group(state: State, consumer: Consumer) -> Group:
             )
         account = "" if account == state.default_account else account
         group = state.groups[name] = Group(name, account, consumer=key, life=consumer.life)
+        state.consumer_groups[key] = name
     return group
 
 
@@ -96,7 +95,9 @@ def _evict_group(state: State) -> None:
         return
     empty = (name for name, g in state.groups.items() if not any(map(_open_patterns, g.lanes.values())))
     if name := next(empty, ""):
-        del state.groups[name]
+        group = state.groups.pop(name)
+        if not group.is_replaced:
+            state.consumer_groups.pop(group.consumer, None)
         state.evicted_groups += 1
         for message in state.messages.values():
             message.due.pop(name, None)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import itertools
-from typing import Any
+from collections.abc import Callable
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -52,6 +53,8 @@ from natslab.views.routing.state import (
     is_delivery,
 )
 
+Published = TypeVar("Published", Pub, Many)
+
 MAX_PENDING = 200  # messages with an incomplete trace; also limits mapping counts
 TRACE_TIMEOUT = 2.0  # seconds after which an incomplete trace is given up
 MAX_IN_FLIGHT = 1_000  # ids per subscription; older messages are only counted
@@ -68,37 +71,28 @@ def fold(state: State, event: Event) -> None:
         state.traffic.fold(event)
     if state.pending:
         _expire_pending(state, event.t)
-    if isinstance(event, (Pub, Many)) and event.subject.startswith("$JS."):
-        event = msgspec.structs.replace(event, subject=strip_domain(event.subject))
-    if isinstance(event, Recv):
-        _on_recv(state, event)
-    elif isinstance(event, Hop):
-        _on_hop(state, event)
-    elif isinstance(event, Pub):
-        _on_pub(state, event)
-    elif isinstance(event, End):
-        if event.of == "trace":
-            _on_trace_end(state, event)
-    elif isinstance(event, Many):
-        _on_many(state, event)
-    elif isinstance(event, Sub):
-        _on_sub(state, event)
-    elif isinstance(event, Conn):
-        _on_conn(state, event)
-    elif isinstance(event, Store):
-        bursts.add_stored(state, event)
-    elif isinstance(event, Snap):
-        _on_snapshot(state, event)
-    elif isinstance(event, Server):
-        state.clusters[event.name] = event.cluster
-    elif (
-        isinstance(event, Deliver) and (stream := state.streams.get(event.stream)) and event.seq > stream.last
-    ):
-        # A stream in memory reports what it has stored only when it is polled.
-        bursts.add_stored(state, Store(stream=event.stream, subject=event.subject, seq=event.seq))
-    if not state.is_attached:
+    if handler := _HANDLERS.get(type(event)):
+        handler(state, event)
+    if not state.is_attached and state.consumers.is_affected(state, event):
         state.unobserved.fold(event)
         fold_readers(state, event)
+
+
+def _without_domain(event: Published) -> Published:
+    """Return a publish to the JetStream API of a domain with the subject that it has inside that domain."""
+    if event.subject.startswith("$JS."):
+        return msgspec.structs.replace(event, subject=strip_domain(event.subject))
+    return event
+
+
+def _on_server(state: State, event: Server) -> None:
+    state.clusters[event.name] = event.cluster
+
+
+def _on_deliver(state: State, event: Deliver) -> None:
+    """Take a delivery as evidence of storing, which a stream in memory reports only when it is polled."""
+    if (stream := state.streams.get(event.stream)) and event.seq > stream.last:
+        bursts.add_stored(state, Store(stream=event.stream, subject=event.subject, seq=event.seq))
 
 
 def _on_sub(state: State, event: Sub) -> None:
@@ -241,6 +235,7 @@ def _on_pub(state: State, event: Pub) -> None:
     Hidden subjects are ignored, dry runs are not counted, and the burst takes only subjects that match the
     filters.
     """
+    event = _without_domain(event)
     if state.hides(event.subject):
         return
     if not event.dry:
@@ -404,7 +399,7 @@ def _on_trace_end(state: State, event: End) -> None:
     That counts its mapping, and appends it to `state.messages` if it matches the filters. Unknown ids are
     ignored.
     """
-    message = state.pending.pop(event.id, None)
+    message = state.pending.pop(event.id, None) if event.of == "trace" else None
     if message is None:
         return
     message.verdict, message.took = event.outcome, event.took
@@ -518,6 +513,8 @@ def _on_recv(state: State, event: Recv) -> None:
     An untraced message that no lab client has published also becomes the `arrival`.
     """
     sub = state.subs.get(f"sub/{event.client}/{event.sid}")
+    if sub and state.hides(sub.subject):
+        return
     if sub and (event.status in ("404", "408", "409") or event.reply.startswith("$JS.ACK.")):
         _note_inbox_prefix(state, sub)
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
@@ -543,7 +540,7 @@ def _on_recv(state: State, event: Recv) -> None:
 
 def _note_inbox_prefix(state: State, sub: Subscription) -> None:
     """Hide the inboxes that share the prefix of one to which a consumer has sent a message or status."""
-    inbox = None if state.hides(sub.subject) else GENERATED_INBOX.match(sub.subject)
+    inbox = GENERATED_INBOX.match(sub.subject)
     if inbox and inbox[1] not in state.inbox_prefixes:
         state.inbox_prefixes = [*state.inbox_prefixes[-MAX_PENDING:], inbox[1]]
         if state.changed in state.subs and state.hides(state.subs[state.changed].subject):
@@ -607,6 +604,7 @@ def _on_many(state: State, event: Many) -> None:
     A received batch also sets `state.last_batch_at`. However late it is, it counts towards the current burst.
     """
     if event.way == "pub":
+        event = _without_domain(event)
         subject = list_subjects(event)[0]
         if not state.hides(subject):
             _count_published(state, event.client, subject, event.count)
@@ -721,3 +719,18 @@ def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) 
         sub = state.subs.get(f"sub/{client}/{numeric_sid(report.get('sid'))}")
         if sub is not None and not state.hides(sub.subject):
             _count_received(state, client, sub, got=int(report.get("msgs", 0)) - sub.reported_count)
+
+
+_HANDLERS: dict[type, Callable[[State, Any], None]] = {
+    Recv: _on_recv,
+    Hop: _on_hop,
+    Pub: _on_pub,
+    End: _on_trace_end,
+    Many: _on_many,
+    Sub: _on_sub,
+    Conn: _on_conn,
+    Store: bursts.add_stored,
+    Snap: _on_snapshot,
+    Server: _on_server,
+    Deliver: _on_deliver,
+}

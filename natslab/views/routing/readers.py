@@ -54,7 +54,7 @@ def _count_receipt(state: State, receipt: Receipt, event: Event) -> None:
     reader.reported_count += count
     if state.hides(inbox.subject) and not consumer.reads_bucket:  # otherwise its subscription counts them
         state.received[inbox.client] = state.received.get(inbox.client, 0) + count
-    delivery = event if isinstance(event, Deliver) else None
+    delivery = event if type(event) is Deliver else None
     if delivery and (stream := state.streams.get(consumer.stream)) and delivery.seq <= stream.traced:
         for message in (*state.messages, *state.pending.values()):
             if message.seqs.get(consumer.stream) == delivery.seq:
@@ -79,6 +79,8 @@ def _may_be_of_burst(state: State, consumer: Consumer, delivery: Deliver | None)
         before = burst.copies.get(stream, 0)
     else:
         return False
+    if delivery is not None and delivery.subject in burst.subjects:
+        return delivery.seq > before
     is_renamed = stream in state.consumers.renaming or any(state.rules.values()) or bool(state.crossings)
     if delivery is None:
         return is_renamed or any(map(burst.may_match, state.consumers.patterns(consumer)))

@@ -391,6 +391,8 @@ class State(ViewState, kw_only=True):
         """Return whether `subject` has an internal prefix (`_INBOX.`, `$JS.`) that no filter starts with."""
         if not (self.inbox_prefixes or subject.startswith(INTERNAL_PREFIXES)):
             return False
+        if not self.of and subject.startswith(INTERNAL_PREFIXES):
+            return True
         head = next((p for p in INTERNAL_PREFIXES if subject.startswith(p)), "")
         if not head and self.inbox_prefixes and (inbox := GENERATED_INBOX.match(subject)):
             head = inbox[1] if inbox[1] in self.inbox_prefixes else ""
