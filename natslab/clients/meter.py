@@ -211,7 +211,7 @@ class StoreMeter:
         run = self._current.get(stream)
         if run is None or run.last_seq or seq != run.first_seq + run.count:
             if run is not None and len(self._runs) > MAX_RUNS:
-                run.last_seq = seq
+                run.last_seq, run.subject = seq, ""  # its sequences may now include other subjects
             else:
                 # Make it the current run before queueing it: the reader drops all other runs.
                 run = self._current[stream] = Run(stream, subject, seq)

@@ -64,6 +64,7 @@ class StreamConfig(Origins):
     sealed: bool = False
     no_ack: bool = False
     republish: dict[str, object] | None = None
+    subject_transform: dict[str, object] | None = None
 
 
 class StreamCounters(msgspec.Struct):

@@ -120,7 +120,7 @@ def agrees(lab: Lab, stream: str, *consumers: str, timeout: float = 15.0) -> Non
     def check() -> None:
         said = ask(lab, f"STREAM.INFO.{stream}")["state"]
         view = lab.view("stream", stream).state.streams[stream]
-        assert (view.messages, view.last, view.missing) == (said["messages"], said["last_seq"], 0)
+        assert (view.messages, view.last, view.differs) == (said["messages"], said["last_seq"], 0)
         for consumer in consumers:
             agree(lab, stream, consumer)
 

@@ -37,7 +37,7 @@ def test_same_named_streams_in_two_domains_are_kept_apart(lab: Lab) -> None:
     def check() -> None:
         one = lab.view("stream", "ORDERS").state.streams["ORDERS"]
         two = lab.view("stream", "ORDERS@edge1").state.streams["ORDERS@edge1"]
-        assert [(s.place, s.messages, s.last, s.missing) for s in (one, two)] == [
+        assert [(s.place, s.messages, s.last, s.differs) for s in (one, two)] == [
             ("hub", 3, 3, 0),
             ("edge1", 5, 5, 0),
         ]

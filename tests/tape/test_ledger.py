@@ -15,7 +15,7 @@ from natslab.tape.observations.context import Context
 from natslab.tape.reports import decode_report
 from natslab.tape.tape import Tape
 from natslab.views import acks, deadletters, kv, queue, stream
-from natslab.views.stream.summary import awaits_ack, is_unwanted
+from natslab.views.stream.jobs import find_wait
 from natslab.why.answers import ask
 from natslab.why.history import History
 from tests.views import acks_story
@@ -337,11 +337,7 @@ def test_a_stream_ignores_the_consumers_of_another():
     story.stream(0, name="JOBS", retention="workqueue")
     story.emit(Store(stream="JOBS", seq=1, subject="job"))
     jobs = story.read(stream).streams["JOBS"]
-    assert (jobs.readers, awaits_ack(jobs, jobs.slots[1]), is_unwanted(jobs, jobs.slots[1])) == (
-        {},
-        False,
-        True,
-    )
+    assert (jobs.readers, find_wait(jobs, jobs.slots[1])) == ({}, "consumer")
 
 
 def test_a_removal_without_sequences_explains_what_a_report_showed_first():

@@ -40,7 +40,9 @@ def trace(t, id="c/1/1"):
 
 
 def store(t, seq, client=""):
-    return Store(t=t, source="clients" if client else "streams", stream="S", seq=seq, client=client)
+    return Store(
+        t=t, source="clients" if client else "streams", stream="S", seq=seq, client=client, subject="s"
+    )
 
 
 def copy(t, seq, *headers):

@@ -65,7 +65,7 @@ class Story:
     def snap(self, history: int = 5, ttl: float = 0.0, marker: float = 0.0, **state: int) -> None:
         config = {"max_msgs_per_subject": history, "max_age": int(ttl * 1e9), "allow_msg_ttl": True}
         config["subject_delete_marker_ttl"] = int(marker * 1e9)
-        now = {"messages": 0, "first_seq": 0, "last_seq": self.seq, "num_subjects": 0, **state}
+        now = {"messages": self.seq, "first_seq": 0, "last_seq": self.seq, "num_subjects": 0, **state}
         self.tell(Snap(what="stream", data={"name": f"KV_{self.name}", "config": config, "state": now}))
 
     def write(self, key: str, value: bytes = b"1", client: str = "shop", **headers: str) -> int:
@@ -451,13 +451,34 @@ def test_recreated_bucket_starts_empty() -> None:
     assert mentions(summary(kv, story.state), "CFG")
 
 
-def test_burst_is_counted_until_revisions_are_reported() -> None:
-    story = burst_of_writes()
-    assert story.bucket.counted == 500
-    assert mentions(summary(kv, story.state), 500)
-    story.seq = 499
+def test_a_key_is_not_current_after_writes_that_were_only_counted() -> None:
+    story = Story()
+    story.write("a", b"old")
+    story.tell(Store(stream="KV_CFG", seq=500, count=499))
+    bucket, story.seq = story.bucket, 500
+    assert not bucket.is_current(bucket.keys["a"]) and "old" not in summary(kv, story.state)
+    assert [row[3] for row in kv.table(story.state).rows if row[0] == "a" and not row[1]] == ["unknown"]
+    story.write("b", b"new")
+    assert (bucket.is_current(bucket.keys["b"]), bucket.count_keys()) == (True, (1, False))
+    story.snap(num_subjects=120, first_seq=1)
+    assert bucket.count_keys() == (120, True)
+    check(kv, story.state)
+
+
+def test_a_revision_without_a_subject_is_no_key() -> None:
+    story = Story()
     story.write("a")
-    assert story.bucket.counted == 499
+    story.tell(Store(stream="KV_CFG", seq=2))
+    story.tell(Store(stream="KV_CFG", code=10077, count=30, client="shop"))
+    assert (list(story.bucket.keys), story.bucket.refused) == (["a"], 30)
+
+
+def test_an_expired_key_is_not_counted() -> None:
+    story = Story()
+    story.write("a")
+    story.write("b")
+    story.tell(Drop(stream="KV_CFG", seq=1, why="max_age"))
+    assert story.bucket.count_keys() == (1, True)
 
 
 def test_legend_counts_the_marks() -> None:
@@ -466,6 +487,7 @@ def test_legend_counts_the_marks() -> None:
         story.write("a")
     story.delete("b")
     story.update("a", b"1", 1)
+    story.tell(Drop(stream="KV_CFG", seq=1, why="max_msgs_per_subject"))
     assert [item.count for item in check(kv, story.state).legend] == [2, 1, 1, 1]
 
 
@@ -674,9 +696,8 @@ def test_real_bucket_with_1000_keys_is_deleted(lab: Lab) -> None:
         await (await lab.client("shop")).jetstream().delete_key_value("MANY")
 
     lab.run_coroutine(go())
-    state = until(lab, "MANY", lambda s: s.buckets["MANY"].reported_keys == 1000)
-    bucket = state.buckets["MANY"]
-    assert len(bucket.keys) + bucket.counted == 1000 or sum(k.written for k in bucket.keys.values()) == 1000
+    state = until(lab, "MANY", lambda s: s.buckets["MANY"].count_keys() == (1000, True))
+    assert state.buckets["MANY"].messages == 1000
     lab.run_coroutine(end())
     state = until(lab, "MANY", lambda s: s.buckets["MANY"].gone < math.inf)
     assert mentions(kv.describe(state)[0], "MANY", "deleted")
@@ -712,5 +733,6 @@ def test_legend_counts_a_revision_that_is_reported_again_once() -> None:
     story = Story(history=1)
     for _ in range(MAX_REMOVED + 5):
         story.write("a")
+    story.snap(history=1, messages=1, first_seq=story.seq)
     story.tell(Store(stream="KV_CFG", subject="$KV.CFG.a", seq=1))
     assert [item.count for item in kv.draw(story.state).legend] == [1, MAX_REMOVED + 4]

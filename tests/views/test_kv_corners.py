@@ -40,12 +40,12 @@ def test_burst_that_was_already_read_is_not_counted():
     story = Story()
     stored(story, 500)
     stored(story, 500, count=500)
-    assert story.bucket.counted == 0
+    assert story.bucket.messages == 500
 
 
 def test_revision_below_first_seq_is_not_kept():
     story = Story()
-    story.snap(first_seq=3)
+    story.snap(first_seq=3, last_seq=2, messages=0)
     story.write("a")
     assert story.bucket.keys["a"].kept == 0
 

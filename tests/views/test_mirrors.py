@@ -23,7 +23,7 @@ from natslab.tape import event as events
 from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.views import mirrors
 from natslab.views.mirrors import Link, State, behind, reached, spared
-from natslab.views.mirrors.state import MAX_BOUNCES, MAX_MISSING, MAX_RECENT, MAX_STREAMS, find_loops
+from natslab.views.mirrors.state import MAX_BOUNCES, MAX_MISSING, MAX_RECENT, find_loops
 from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
@@ -504,14 +504,12 @@ def test_dot_has_an_edge_per_source() -> None:
 
 def test_state_stays_small() -> None:
     story = mirrored()
-    for i in range(MAX_STREAMS + 50):
-        story.snap(f"S{i}", last=1)
     for i in range(3000):
         story.store("ORDERS", 7 + i, "orders.x")
         story.tell(Drop(stream="ORDERS", seq=7 + i, why="deleted"))
         story.tell(Store(stream="COPY", code=10060, error="no"))
     streams = story.state.streams
-    assert len(streams) <= MAX_STREAMS and len(streams["ORDERS"].missing) <= MAX_MISSING
+    assert len(streams["ORDERS"].missing) <= MAX_MISSING
     assert len(streams["ORDERS"].recent) <= MAX_RECENT and len(story.state.bounces) <= MAX_BOUNCES
     assert story.state.bounced == 3000
 

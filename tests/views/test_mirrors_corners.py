@@ -7,7 +7,7 @@ from natslab.tape import event as events
 from natslab.tape.event import Drop, Server, Snap
 from natslab.views import mirrors
 from natslab.views.mirrors import behind, reached
-from natslab.views.mirrors.state import MAX_RECENT, MAX_STREAMS
+from natslab.views.mirrors.state import MAX_RECENT, count_spared
 from tests.kit.wording import mentions
 from tests.views.pictures import check, text_boxes
 from tests.views.summaries import summary
@@ -18,14 +18,10 @@ def delete(story, name):
     story.tell(Snap(what="stream", data={"name": name, "gone": True}))
 
 
-def test_remembered_streams_and_subjects_are_bounded():
+def test_remembered_subjects_are_bounded():
     story = Story()
-    for n in range(MAX_STREAMS + 1):
-        story.store(f"S{n}", 1)
-    story.snap("ONE-TOO-MANY")
     for seq in range(1, MAX_RECENT + 2):
         story.store("S0", seq, "a")
-    assert len(story.state.streams) == MAX_STREAMS
     assert list(story.state.streams["S0"].recent) == list(range(2, MAX_RECENT + 2))
 
 
@@ -42,7 +38,6 @@ def test_deleted_and_recreated_origin():
     story.snap("UNRELATED")
     delete(story, "UNRELATED")
     delete(story, "ORDERS")
-    story.store("ORDERS", 3001)
     assert (list(story.state.streams), story.state.streams["ORDERS"].last) == (["ORDERS", "COPY"], 3000)
     check(mirrors, story.state)
     story.snap("ORDERS", last=0)
@@ -136,3 +131,52 @@ def test_long_stream_name_gets_a_smaller_font_before_it_is_clipped():
     story.snap("SOURCED", mirror={"name": "ORDERS"})
     story.state.width = NARROW
     assert "SOURCED" in [box.text for box in text_boxes(mirrors.draw(story.state))]
+
+
+def in_two_domains(**origin):
+    story = Story()
+    story.tell(Server(name="n1", state="up", domain="hub"))
+    story.tell(Server(name="oslo", state="up", domain="oslo"))
+    story.snap("SITE", last=5, place="oslo")
+    story.snap("ARCHIVE", sources=[{"name": "SITE", **origin}], place="n1")
+    return story
+
+
+def test_an_origin_in_another_domain_needs_an_api_prefix():
+    story = in_two_domains()
+    assert mirrors.behind(story.state, story.link("ARCHIVE")) == 0
+    assert mentions(summary(mirrors, story.state), "oslo", "external")
+    story = in_two_domains(external={"api": "$JS.oslo.API"})
+    assert mirrors.behind(story.state, story.link("ARCHIVE")) == 5
+
+
+def test_an_origin_in_the_copys_own_domain_is_found_beside_its_namesake():
+    story = in_two_domains()
+    story.snap("SITE@hub", last=2, place="n1")
+    assert (story.link("ARCHIVE").origin, mirrors.behind(story.state, story.link("ARCHIVE"))) == ("SITE@hub", 2)
+
+
+def test_a_lag_that_lasts_is_not_called_ordinary():
+    story = mirrored(last=9, copied=6)
+    ordinary = mirrors.describe(story.state)[1]
+    story.t += 10
+    story.snap("ORDERS", last=10)
+    assert mentions(mirrors.describe(story.state)[1], "COPY") and not mentions(ordinary, "COPY")
+
+
+def test_spared_messages_are_counted_beyond_the_remembered_ones():
+    story = mirrored(last=3000, copied=3000)
+    for seq in range(2, 1402, 2):
+        story.tell(Drop(stream="ORDERS", seq=seq, why="deleted"))
+    story.tell(Drop(stream="COPY", seq=1, last=10, count=10, why="max_msgs"))
+    assert count_spared(story.state, story.link("COPY")) == (695, True)
+    story = Story()
+    story.snap("EU", last=100)
+    story.snap("ALL", sources=[{"name": "EU"}])
+    for seq in range(1, 101):
+        story.store("ALL", seq, "eu.a", source=f"EU {seq} > >")
+    story.tell(Drop(stream="EU", seq=1, last=100, count=100, why="purged"))
+    assert count_spared(story.state, story.link("ALL")) == (MAX_RECENT, False)
+    story.store("ALL", 5000, count=4900)
+    assert story.state.streams["ALL"].count_carried(story.link("ALL")) == (100, False)
+    check(mirrors, story.state)

@@ -25,7 +25,8 @@ class Story:
         return [(row.name, row.status, row.kept) for row in self.state.buckets["FILES"].rows()]
 
     def report(self, name="OBJ_FILES", unseen=0):
-        counts = {"messages": self.messages + unseen, "last_seq": self.last, "bytes": 100 * self.messages}
+        counts = {"messages": self.messages + unseen, "bytes": 100 * self.messages}
+        counts["last_seq"] = self.last + max(0, unseen)
         objects.fold(
             self.state, Snap(what="stream", data={"name": name, "config": self.config, "state": counts})
         )

@@ -42,12 +42,13 @@ class Story:
         self, name: str, messages: int, first: int, last: int, *, kept: str = "file", **more: Any
     ) -> None:
         config = self.config.setdefault(name, {"name": name, "subjects": [f"{name.lower()}.>"]})
-        config.update({k: v for k, v in more.items() if k not in ("bytes", "t")})
+        config.update({k: v for k, v in more.items() if k not in ("bytes", "num_subjects", "t")})
         state = {
             "messages": messages,
             "bytes": more.get("bytes", 40 * messages),
             "first_seq": first,
             "last_seq": last,
+            "num_subjects": more.get("num_subjects", 0),
         }
         data = {"name": name, "config": dict(config), "state": state, "kept": kept}
         self.tell(Snap(what="stream", data=data), more.get("t"))
@@ -182,9 +183,9 @@ def test_reports_and_messages_in_any_order_agree_in_the_end() -> None:
     story = Story()
     orders = story.add_stream()
     story.report("ORDERS", 3, 1, 3)
-    assert orders.messages == 3 and orders.counted == 0
+    assert orders.messages == 3 and orders.per_subject == {"": 3}
     story.store(1, 2, 3)
-    assert orders.messages == 3 and orders.missing == 0
+    assert orders.messages == 3 and orders.per_subject == {"orders.new": 3}
     story.report("ORDERS", 2, 2, 3)
     assert orders.messages == 2 and orders.kept == [2, 3]
     story.drop("deleted", 1)
@@ -196,16 +197,16 @@ def test_removal_in_early_report_is_not_counted_twice() -> None:
     orders = story.add_stream()
     story.store(1, 2, 3)
     story.report("ORDERS", 2, 1, 3)
-    assert orders.messages == 2 and orders.missing == -1
+    assert orders.messages == 2 and orders.differs == -1
     story.drop("deleted", 2)
-    assert orders.messages == 2 and orders.missing == 0
+    assert orders.messages == 2 and orders.differs == 0
 
 
 def test_a_disagreement_is_shown_once_it_lasts() -> None:
     story = Story()
     story.add_stream()
     story.store(1, 2, 3)
-    story.report("ORDERS", 5, 1, 3)
+    story.report("ORDERS", 2, 1, 3)
     assert "differs/ORDERS" not in keyed(story.draw())
     story.tell(Server(name="n1", state="up"), story.state.now + 2)
     scene = story.draw()
@@ -230,7 +231,8 @@ def test_many_single_messages_are_bounded() -> None:
     story = Story()
     orders = story.add_stream()
     story.store(*range(1, 3 * MAX_SLOTS))
-    assert len(orders.slots) <= MAX_SLOTS and orders.messages == 3 * MAX_SLOTS - 1 == orders.counted
+    assert len(orders.slots) <= MAX_SLOTS and orders.messages == 3 * MAX_SLOTS - 1
+    assert orders.per_subject == {"orders.new": orders.messages}
     assert len(msgspec.msgpack.encode(story.state)) < 1_000_000
     story.drop("max_msgs", *range(1, 2001))
     assert orders.messages == 3 * MAX_SLOTS - 2001 and orders.first == 2001
@@ -257,14 +259,15 @@ def test_recreated_stream_starts_empty() -> None:
     assert mentions(story.words(), "ORDERS")
 
 
-def test_late_deletion_report_keeps_the_new_stream() -> None:
+def test_late_events_of_a_deleted_stream_are_ignored() -> None:
     story = Story()
     story.add_stream()
     story.store(1, 2, 3)
     story.tell(Snap(what="advisory", data={"type": "stream_action", "stream": "ORDERS", "action": "delete"}))
     assert not story.state.streams["ORDERS"].exists
-    story.store(1, client="shop")
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
+    story.store(1, client="shop")
+    story.store(4, client="shop", t=0.0)
     orders = story.add_stream(max_msgs=1)
     assert orders.kept == [1] and orders.answers["orders.new"].seq == 1
     story.tell(Snap(what="advisory", data={"type": "stream_action", "stream": "ORDERS", "action": "delete"}))
@@ -288,8 +291,12 @@ def test_memory_is_lost_with_the_server() -> None:
     story.tell(Server(name="n1", state="down", cluster="C1"))  # only a cluster creates the stream again
     story.draw()
     story.tell(Server(name="n1", state="up"))
+    story.drop("lost", 1, last=2, count=2)
     story.report("ORDERS", 0, 0, 0, kept="events", t=story.state.now + 1)
-    assert orders.messages == 0 and orders.reasons == {"restart": 2}
+    assert (orders.messages, orders.came, orders.removed) == (0, 2, {1: "lost", 2: "lost"})
+    story.draw()
+    story.store(1)
+    assert (orders.kept, orders.came, orders.removed, orders.reasons) == ([1], 3, {2: "lost"}, {"lost": 2})
     story.draw()
 
 
@@ -382,7 +389,7 @@ def test_summary_names_the_evicted_message() -> None:
     story = Story()
     orders = story.add_stream(max_msgs_per_subject=2)
     story.store(1, 2, 3)
-    story.drop("max_msgs_per_subject", 1)
+    story.drop("max_msgs_per_subject", 1, by=3)
     assert mentions(story.words(), 3, "orders.new", 1)
     assert orders.removed == {1: "max_msgs_per_subject"}
 
@@ -550,6 +557,8 @@ def test_a_long_gap_is_one_column() -> None:
     story = Story()
     orders = story.add_stream()
     story.store(1, 500)
+    assert [c.kind for c in choose_columns(orders, 20)] == ["slot", "rest", "slot"]
+    story.drop("deleted", 2, last=499, count=498)
     columns = choose_columns(orders, 20)
     assert [(c.kind, c.first, c.last) for c in columns] == [
         ("slot", 1, 1),

@@ -1,7 +1,5 @@
 """The stream view with late, repeated and unusual events."""
 
-import importlib
-
 import pytest
 
 from natslab.tape.event import Ack, Server, Snap, Store
@@ -11,8 +9,6 @@ from natslab.views.stream.state import MAX_TEXTS
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
 from tests.views.test_stream import Story
-
-folding = importlib.import_module("natslab.views.stream.fold")  # the package's `fold` is a function
 
 
 def answer(story, verb, seq, **fields):
@@ -61,27 +57,16 @@ def test_a_term_settles_earlier_messages_with_ack_all():
     assert (orders.readers["w"].floor, orders.readers["w"].out) == (2, 1)
 
 
-@pytest.mark.parametrize(
-    ("config", "consumer", "why"),
-    [
-        ({"retention": "interest", "kept": "events"}, None, ""),
-        ({"retention": "interest"}, {"delivered": 1, "floor": 1}, ""),
-        ({"retention": "workqueue"}, {"delivered": 1, "ack_policy": "none"}, ""),
-        ({"retention": "workqueue"}, {"delivered": 1}, ""),
-        ({"max_msgs_per_subject": 2}, None, "max_msgs_per_subject"),
-        ({"max_msgs": 2}, None, "max_msgs"),
-        ({"max_bytes": 100}, None, "max_bytes"),
-        ({"max_msgs": 2, "max_msgs_per_subject": 5, "discard": "new"}, None, ""),
-    ],
-)
-def test_removal_reason_is_inferred_from_the_limits(config, consumer, why):
+@pytest.mark.parametrize("config", [{"retention": "workqueue"}, {"max_msgs": 2}, {"max_bytes": 100}])
+def test_a_report_alone_gives_no_reason(config):
     story = Story()
     orders = story.add_stream(**config)
-    if consumer:
-        story.consumer("w", **consumer)
     story.store(1, 2, 3)
+    story.deliver(1, "w", ack=True)
     story.report("ORDERS", 2, 2, 3, **config)
-    assert orders.removed == {1: why}
+    assert (orders.removed, orders.reasons) == ({1: ""}, {"": 1})
+    story.drop("deleted", 1)
+    assert (orders.removed, orders.reasons) == ({1: "deleted"}, {"deleted": 1})
 
 
 @pytest.mark.parametrize("limit", ["max_msgs", "max_bytes"])
@@ -93,43 +78,6 @@ def test_a_lowered_limit_is_taken_from_the_next_report(limit):
     story.report("ORDERS", 1, 2, 2, **{limit: 77})
     assert orders.gone[0].limit == 77
     story.draw()
-
-
-def test_messages_that_are_only_counted():
-    story = Story()
-    orders = story.add_stream()
-    story.store(0)
-    story.drop("max_age", 0, count=5)
-    assert (orders.messages, orders.hint) == (0, "max_age")
-    story.store(100, count=100, subject="")
-    assert orders.messages == 100
-    story.drop("purged", 91, last=100, count=10)
-    assert [(block.first, block.last, block.count) for block in orders.ranges] == [(1, 90, 90)]
-    story.drop("purged", 1, last=90, count=90)
-    assert not orders.ranges
-    story.store(101, 102)
-    story.store(102, count=2, subject="other")  # both are known already
-    assert orders.subjects == {"": 0, "orders.new": 2}
-
-
-def test_memory_stays_bounded(monkeypatch):
-    for name, value in {
-        "MAX_SUBJECTS": 2,
-        "MAX_SLOTS": 5,
-        "MIN_SLOTS": 5,
-        "BLOCK": 1,
-        "MAX_RANGES": 3,
-    }.items():
-        monkeypatch.setattr(folding, name, value)
-    story = Story()
-    orders = story.add_stream()
-    for seq, subject in enumerate("abc", 1):
-        story.store(seq, subject=subject)
-    assert orders.subjects == {"a": 1, "b": 1}
-    story.drop("deleted", 1)
-    story.store(*range(4, 30), subject="d")
-    assert list(orders.subjects) == ["b", "d"]
-    assert len(orders.ranges) <= 3 and orders.counted == 28
 
 
 def test_only_the_newest_payloads_are_remembered():
@@ -181,7 +129,7 @@ def test_per_subject_eviction_frees_space_in_full_stream():
     story = Story()
     story.add_stream(discard="new", max_msgs=2, max_msgs_per_subject=2)
     story.store(1, 2, client="shop")
-    story.drop("max_msgs_per_subject", 1)
+    story.drop("max_msgs_per_subject", 1, by=3)
     story.draw()
     story.store(3, client="shop", headers=[("Nats-Marker-Reason", "MaxAge")])
     assert mentions(story.words(), "orders.new", 3, 1)
@@ -191,7 +139,7 @@ def test_the_table_names_the_message_that_pushed_one_out():
     story = Story()
     story.add_stream(max_msgs=2)
     story.store(1, 2, 3)
-    story.drop("max_msgs", 1)
+    story.drop("max_msgs", 1, by=3)
     story.draw()
     assert [row for row in stream.table(story.state).rows if row[1] == "1" and mentions(row[4], 3)]
 
@@ -232,26 +180,4 @@ def test_messages_before_a_counted_batch_are_not_drawn_as_removed():
     orders = story.add_stream()
     story.store(1)
     story.tell(Store(stream="ORDERS", subject="orders.new", seq=1000, count=999))
-    oldest = choose_columns(orders, 14)[0]
-    assert (oldest.kind, oldest.first) == ("rest", 1)
-
-
-@pytest.mark.parametrize("config", [{"max_msgs": 2}, {"max_msgs_per_subject": 2}])
-def test_no_limit_is_blamed_for_emptying_a_stream(config):
-    story = Story()
-    orders = story.add_stream(**config)
-    story.store(1, 2, 3)
-    story.report("ORDERS", 0, 4, 3, **config)
-    assert orders.reasons == {"": 3}
-
-
-def test_only_an_acked_message_is_inferred_to_have_left_by_its_ack():
-    story = Story()
-    orders = story.add_stream(retention="workqueue")
-    story.consumer("w")
-    story.store(1, 2, 3)
-    for seq, verb in (1, "ack"), (2, "term"):
-        story.deliver(seq, "w")
-        answer(story, verb, seq)
-    story.report("ORDERS", 0, 4, 3, retention="workqueue")
-    assert orders.removed == {1: "acked", 2: "", 3: ""}
+    assert [(c.kind, c.first) for c in choose_columns(orders, 14)[:2]] == [("slot", 1), ("rest", 2)]

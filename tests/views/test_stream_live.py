@@ -90,7 +90,7 @@ class Desk:
         """Assert that the view's counters equal the server's."""
         told = self.server_state(name)
         mine = self.stream(name)
-        assert (mine.messages, mine.counted) == (told["messages"], told["messages"])
+        assert (mine.messages, mine.differs) == (told["messages"], 0)
         assert mine.last == told["last_seq"] and mine.bytes == told["bytes"]
         if told["messages"]:
             assert mine.first == told["first_seq"]
@@ -317,7 +317,7 @@ def test_memory_stream_is_tracked_from_events(desk: Desk, snapshot) -> None:
 def test_100000_messages_are_counted_exactly(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>")
     desk.do("nats pub orders.eu hello --count 100000 --as shop -q")
-    orders = desk.until(lambda s: s.messages == 100_000 and s.counted == 100_000)
+    orders = desk.until(lambda s: s.messages == 100_000 and s.per_subject.get("") is None)
     assert len(orders.slots) <= MAX_SLOTS and orders.first == 1 and orders.last == 100_000
     assert mentions(desk.sentence(), "ORDERS", "100 000")
 

@@ -207,9 +207,12 @@ async def _add_creation_notes(api: Api, result: StreamInfo, has_subjects: bool) 
     sources = [config.mirror] if config.get("mirror") else config.sources
     for source in sources:
         if not source.get("external") and await find_stream(api, source.name) is None:
+            name, domain = one_line(source.name), one_line(result.facts.get("domain", ""))
             result.warn(
-                f"the stream {one_line(source.name)} does not exist yet, so nothing is copied until it is "
-                "created."
+                f"the domain {domain} has no stream {name}, so nothing is copied until it has. A stream in "
+                "another domain needs that domain's API prefix as `external`."
+                if domain
+                else f"the stream {name} does not exist yet, so nothing is copied until it is created."
             )
 
 

@@ -74,7 +74,7 @@ def _on_store(ledger: Ledger, event: Store) -> None:
     The stream is created if it is new. A duplicate updates only the activity time.
     """
     # Only a PubAck's time can show that it is late: restored messages keep their old timestamps.
-    if event.code or event.error or (event.client and event.t < ledger.ended.get(event.stream, 0.0)):
+    if event.code or event.error or (event.client and ledger.is_before_deletion(event.stream, event.t)):
         return
     stream = ledger.ensure_stream(event.stream)
     stream.active = event.t

@@ -225,7 +225,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
 class Entry(msgspec.Struct, array_like=True, gc=False):
     """One change of the ledger.
 
-    Kinds for a stream: stored, removed (purged or deleted) and evicted (for another reason).
+    Kinds for a stream: stored, removed (purged or deleted), evicted (for another reason) and gone.
     For a consumer: created, recreated, reset, rolled back, deleted, and ended (with its stream).
     For a message: delivered, redelivered, attributed (to a client, later), shared (with another subscriber),
     each `Ack.verb`, covered (by a later message's ack), needless (an answer that changes nothing), and void
@@ -262,7 +262,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer that `of` covers
     gone: list[str] = []  # the keys of recently deleted consumers
     deleted_at: dict[str, float] = {}  # the tape seconds by which each of those was deleted
-    ended: dict[str, float] = {}  # recently deleted streams -> the tape seconds of that
+    ended: dict[str, Stream] = {}  # the last records of recently deleted streams, `active` at their deletion
     reach: Reach = msgspec.field(default_factory=Reach)
     names: ClientNames = msgspec.field(default_factory=ClientNames)
 
@@ -289,6 +289,15 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     def ensure_stream(self, name: str) -> Stream:
         """Return a stream, which is added if it is new."""
         return self.streams.get(name) or self.streams.setdefault(name, Stream(name))
+
+    def count_messages(self, name: str) -> int:
+        """Return how many messages a stream holds, or held at its deletion; 0 for an unknown stream."""
+        stream = self.streams.get(name) or self.ended.get(name)
+        return stream.messages if stream else 0
+
+    def is_before_deletion(self, name: str, t: float) -> bool:
+        """Return whether an event of tape time `t` belongs to a deleted stream with this name."""
+        return name in self.ended and t < self.ended[name].active
 
     def is_gone(self, stream: str, name: str) -> bool:
         """Return whether a consumer is known to be deleted, so that a late ack must not bring it back."""

@@ -65,9 +65,10 @@ def _forget_stream(ledger: Ledger, name: str, t: float) -> None:
     """Remove a stream, all its consumers and its `deleted` entry from the ledger, if present."""
     for consumer in ledger.of_stream(name):
         _forget_consumer(ledger, name, consumer.name, t, "ended")
-    ledger.streams.pop(name, None)
+    if stream := ledger.streams.pop(name, None):
+        ledger.ended[name] = replace(stream, subjects={}, active=t)
+        ledger.entries.append(Entry("gone", name))
     ledger.deleted.pop(name, None)
-    ledger.ended[name] = t
     if len(ledger.ended) > MAX_GONE:
         del ledger.ended[next(iter(ledger.ended))]
 

@@ -13,7 +13,7 @@ from collections import Counter
 import msgspec
 
 from natslab.tape.event import ABSENT, LOST, SKIPPED, Drop, Store
-from natslab.tape.reports import StreamReport
+from natslab.tape.reports import StreamCounters, StreamReport
 
 MAX_GAPS = 2_000  # ranges of vacant sequences that are listed; further ones are only counted
 LAG = 0.5  # seconds by which a report may be older than the events before it
@@ -37,7 +37,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     reused: int = 0  # sequences that were taken back after a crash, to be assigned again
     reported_vacant: int = 0
     disproved: int = 0  # vacant sequences that events have claimed beyond those of a later report
-    reported_subjects: int = 0
+    reported: StreamCounters = msgspec.field(default_factory=StreamCounters)
     reported_at: float = -1.0  # tape seconds of the latest report; negative if there is none
     doubted: int = 0  # up to this sequence, messages have left of which only the number is known
     active: float = 0.0  # tape seconds of the newest event
@@ -57,6 +57,12 @@ class Stream(msgspec.Struct, omit_defaults=True):
     def messages(self) -> int:
         """The number of stored messages: the server's latest count, and the changes seen since."""
         return max(0, self.last - self.start + 1 - self._vacant)
+
+    @property
+    def is_report_current(self) -> bool:
+        """Whether `reported` still applies, because nothing was stored or removed since."""
+        messages = self.messages
+        return self.reported.messages == messages and (self.reported.last_seq >= self.last or not messages)
 
     @property
     def unlocated(self) -> int:
@@ -133,7 +139,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     def apply_report(self, report: StreamReport, t: float) -> None:
         """Apply the server's report of tape time `t`. A current one overrides the events' totals."""
-        config, counters = report.config, report.state
+        config, counters, unlocated = report.config, report.state, self.unlocated
         self.memory, self.retention = config.storage == "memory", config.retention
         self.is_mirror |= bool(config.mirror)
         self.start = max(1, config.first_seq)
@@ -144,10 +150,12 @@ class Stream(msgspec.Struct, omit_defaults=True):
         if counters.last_seq:
             self.vacate(self.first, counters.first_seq - 1 if counters.messages else counters.last_seq)
         self.reported_vacant = max(0, counters.last_seq - self.start + 1 - counters.messages)
-        self.reported_subjects, self.reported_at = counters.num_subjects, t
+        self.reported, self.reported_at = counters, t
         is_current = t - self.dropped >= LAG and self.last == counters.last_seq
         surplus = max(0, self._claimed - self.reported_vacant)
         self.disproved = surplus if is_current else min(self.disproved, surplus)
+        if self.doubted and self.unlocated > unlocated:
+            self.doubted = self.last
         self._clear_doubt()
 
     def _clear_doubt(self) -> None:

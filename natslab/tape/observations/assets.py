@@ -59,13 +59,13 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
             observation.evidence = f"{format_seqs([(last + 1, end)])} of {clip(origin)}"
         stream.last, stream.is_restoring = max(stream.last, last), False
         yield observation
-    if last > stream.last and report.kept == "events":
-        yield Observation("stored", name, "", {}, [(stream.last + 1, last)], last - stream.last, ("",))
+    record, unseen = context.ledger.ensure_stream(name), last - stream.last
+    is_gapless = not record.is_mirror or record.within(stream.last + 1, last) - record.unlocated == unseen
+    if unseen > 0 and report.kept == "events" and is_gapless:
+        yield Observation("stored", name, "", {}, [(stream.last + 1, last)], unseen, ("",))
         stream.last = last
-    if last >= stream.last:
-        stream.messages = messages
-    elif stream.has_restarted:
-        stream.last, stream.messages = last, messages
+    elif unseen < 0 and stream.has_restarted:
+        stream.last = last
     stream.place, stream.has_restarted = event.place, False
 
 
@@ -83,7 +83,7 @@ def on_consumer_report(context: Context, event: Snap) -> Iterator[Observation]:
     for observation in _apply_config(consumer, event, stream, name):
         if observation.kind == "created" and event.source == "advisories":
             consumer.created_after = context.streams[stream].last
-            if context.streams[stream].messages > 0 and not delivered:
+            if context.ledger.count_messages(stream) and not delivered:
                 observation.detail = pluralize(report.num_pending, "message")
         yield observation
     yield from _set_paused(consumer, stream, name, paused=report.paused)
@@ -125,7 +125,7 @@ def _end_stream(context: Context, name: str, kind: str, t: float) -> Iterator[Ob
     if stream.exists:
         context.streams[name] = Stream(changed=t, previous_last=stream.last)
         is_counted = kind == "gone" or not name.startswith("KV_")  # replaced values are reported late
-        observation = Observation(kind, name, count=max(0, stream.messages) * is_counted)
+        observation = Observation(kind, name, count=context.ledger.count_messages(name) * is_counted)
         if kind == "gone" and stream.has_restarted and stream.config.get("storage") == "memory":
             observation.reason, observation.significance = "memory", DAMAGE
         yield observation

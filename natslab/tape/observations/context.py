@@ -44,8 +44,7 @@ class Stream(Asset, omit_defaults=True):
     """A stream, and what has become of its newest messages."""
 
     consumers: dict[str, Consumer] = {}
-    last: int = 0  # its newest sequence
-    messages: int = 0
+    last: int = 0  # the newest sequence that observations account for
     acked: dict[int, tuple[str, str, int]] = {}  # sequence -> consumer, client, position
     ids: dict[str, float] = {}  # Nats-Msg-Id -> tape seconds at which it was stored
     latest: tuple[str, str] = ("", "")  # the subject and the payload of its newest message

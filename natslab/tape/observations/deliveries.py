@@ -259,7 +259,10 @@ def on_program(context: Context, event: Snap) -> Iterator[Observation]:
     report = msgspec.convert(event.data, ProgramChange)
     for stream_name, stream in context.streams.items() if report.state == "started" else ():
         for name, consumer in stream.consumers.items():
-            is_done = stream.messages > 0 and context.find_backlog(stream_name, name) == 0
+            is_done = (
+                context.ledger.count_messages(stream_name) > 0
+                and context.find_backlog(stream_name, name) == 0
+            )
             is_done = is_done and not context.ledger.count_unacked(context.find_record(stream_name, name))
             if is_done and report.client in consumer.served and "durable_name" in consumer.config:
                 yield Observation("position kept", stream_name, name)

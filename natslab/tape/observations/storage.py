@@ -10,7 +10,7 @@ import msgspec
 
 from natslab._util.subjects import matches
 from natslab.tape.client_reports import KeyRead
-from natslab.tape.event import COPYING_CONSUMERS, LOST, Drop, Pub, Snap, Store
+from natslab.tape.event import ABSENT, COPYING_CONSUMERS, LOST, SKIPPED, Drop, Pub, Snap, Store
 from natslab.tape.observations.context import LAG, Context, Stream, credit, remember
 from natslab.tape.observations.deliveries import observe_backlogs
 from natslab.tape.observations.faults import describe_outage
@@ -66,7 +66,7 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
         observation.seqs = [(event.seq - count + 1, event.seq)]
         if "mirror" in stream.config and event.seq - count > stream.last:
             remember(stream.gaps, stream.last + 1, event.seq - count)
-        stream.last, stream.messages, stream.lowered = event.seq, stream.messages + count, {}
+        stream.last, stream.lowered = event.seq, {}
         _classify(stream, observation, headers, event.t)
         if observation.kind == "stored" and headers:
             _follow_schedule(context, event, headers, observation)
@@ -150,7 +150,7 @@ def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
         is_strict = is_strict and not ("retention" in config and stream.acked)  # removals are reported late
         if event.size > config.get("max_msg_size", event.size):
             limit = f"max_msg_size {format_setting(config, 'max_msg_size')}"
-        elif is_strict and 0 < config.get("max_msgs", 0) <= stream.messages:
+        elif is_strict and 0 < config.get("max_msgs", 0) <= context.ledger.count_messages(name):
             limit = f"max_msgs {format_setting(config, 'max_msgs')} (discard new)"
         else:
             continue
@@ -260,7 +260,7 @@ def _explain_gap(context: Context, stream: Stream, first: int, last: int) -> tup
         return "", ""
     if mirror.keys().isdisjoint(("filter_subject", "subject_transforms")):
         return "not in origin", clip(stream.origin or "its origin")
-    origin = None if "external" in mirror else context.streams.get(mirror["name"])
+    origin = None if "external" in mirror else context.ledger.streams.get(mirror["name"])
     return "filtered out" if origin and origin.messages >= origin.last >= last else "filtered or gone", ""
 
 
@@ -284,15 +284,18 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         yield Observation("dropped", actors=actors, count=event.count, reason=why and "error", evidence=why)
         return
     stream = context.ensure_stream(event.stream)
+    if why in (SKIPPED, ABSENT):
+        stream.last = max(stream.last, last)
+    if why == ABSENT or (why == SKIPPED and not (event.seq and "mirror" in stream.config)):
+        return
     is_gap = any(a <= event.seq and last <= b for a, b in stream.gaps.items())
-    if is_gap and why in ("skipped", "deleted", ""):
+    if why == SKIPPED or (is_gap and why in ("deleted", "")):
         reason, evidence = _explain_gap(context, stream, event.seq, last)
         yield Observation("gap", event.stream, seqs=[(event.seq, last)], reason=reason, evidence=evidence)
         return
     count = _count_purged(stream, event) if why == "purged" else event.count
     if not count:
         return
-    stream.messages -= count
     stream.is_interrupted &= why != "purged"
     seqs = [(event.seq, event.seq + count - 1)] if event.seq and event.count == last - event.seq + 1 else []
     observation = Observation("removed", event.stream, "", {}, seqs, count)

@@ -50,7 +50,7 @@ def fold(state: State, event: Event) -> None:
         bucket = _get_bucket(
             state, event.stream or qualify_name(state, _stream_of(event.subject), event.client)
         )
-        if bucket is not None:
+        if bucket is not None and bucket.gone == math.inf:
             (_handle_refusal if event.code else _handle_store)(state, bucket, event)
     elif isinstance(event, Drop):
         bucket = _get_bucket(state, event.stream, existing=True)
@@ -74,6 +74,11 @@ def fold(state: State, event: Event) -> None:
         for watcher in (w for bucket in state.buckets.values() for w in bucket.watchers.values()):
             if watcher.client == event.client and not watcher.inbox:
                 watcher.is_connected, watcher.gone = False, min(watcher.gone, event.t)
+    for entry in state.ledger.entries:
+        if entry.kind == "gone" and (bucket := _get_bucket(state, entry.stream, existing=True)):
+            bucket.gone, state.last = event.t, bucket.name
+            for watcher in bucket.watchers.values():
+                watcher.gone = min(watcher.gone, event.t)
 
 
 def _get_bucket(state: State, stream: str, *, existing: bool = False) -> Bucket | None:
@@ -86,11 +91,11 @@ def _get_bucket(state: State, stream: str, *, existing: bool = False) -> Bucket 
     name = stream[len(STREAM_PREFIX) :]
     if state.of and not any(o.split("/", 1)[0] == name for o in state.of):
         return None
-    if name not in state.buckets:
-        if existing:
-            return None
+    is_new = name not in state.buckets or state.buckets[name].gone < math.inf
+    if is_new and not existing and stream in state.ledger.streams:
         state.buckets[name] = Bucket(name=name)
-    return state.buckets[name]
+        state.buckets[name].ledger = state.ledger
+    return state.buckets.get(name)
 
 
 def _is_key_shown(state: State, bucket: Bucket, key: str) -> bool:
@@ -127,27 +132,22 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     """Add a stored message to its key as a revision, and mark the revisions it displaces as gone.
 
     Also advance `bucket.rev`, note the last changed key and bucket, record a conditional write in
-    `bucket.tries`, and evict above MAX_ENTRIES. A known revision is only completed, an aggregated event is
-    only counted, a filtered-out key is not added, and a duplicate is ignored.
+    `bucket.tries`, and evict above MAX_ENTRIES. A known revision is only completed, an event without a key
+    is left to the ledger, a filtered-out key is not added, and a duplicate is ignored.
     """
     if event.duplicate or not event.seq:
         return
-    bucket.gone = math.inf
-    headers = _lowercase_headers(event)
-    if event.count > 1:
-        if event.seq > bucket.last_tracked:
-            bucket.counted += event.count - sum(
-                event.seq - event.count < rev for rev in bucket.key_by_revision
-            )
-        bucket.last_counted = max(bucket.last_counted, event.seq)
-        bucket.rev = max(bucket.rev, event.seq)
+    bucket.rev, headers = max(bucket.rev, event.seq), _lowercase_headers(event)
+    if event.count > 1 or not event.subject:
         state.last = bucket.name
         return
-    if not event.client:
-        bucket.last_tracked = max(bucket.last_tracked, event.seq)
-    name = key_of(event.subject)
+    if bucket.record.within(bucket.seen_to + 1, event.seq - 1):
+        bucket.missed_to = event.seq - 1
+    elif event.seq == bucket.missed_to:  # a later one has overtaken it
+        bucket.missed_to -= 1
+    bucket.seen_to, name = max(bucket.seen_to, event.seq), key_of(event.subject)
     if not _is_key_shown(state, bucket, name):
-        bucket.rev = max(bucket.rev, event.seq)
+        bucket.has_other_keys = True
         return
     if event.seq in bucket.key_by_revision:
         existing = bucket.keys[bucket.key_by_revision[event.seq]]
@@ -176,10 +176,7 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
         ttl=max(0.0, parse_ttl(headers.get("nats-ttl", ""))),
         expected=_parse_int(headers.get("nats-expected-last-subject-sequence", "")),
     )
-    if event.seq <= bucket.last_counted:
-        # the stream reader reported it individually after all
-        bucket.counted = max(0, bucket.counted - 1)
-    if event.seq < bucket.first:
+    if not bucket.record.holds(event.seq):
         entry.why, entry.gone = "gone", event.t
     key = bucket.keys.setdefault(name, Key(name=name))
     newest = not key.entries or key.entries[-1].rev < entry.rev
@@ -189,7 +186,6 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     key.entries.insert(i, entry)
     key.written += 1
     bucket.key_by_revision[entry.rev] = name
-    bucket.rev = max(bucket.rev, entry.rev)
     if newest:
         bucket.last, state.last = name, bucket.name
     if op == "marker":  # a marker is also a rollup
@@ -254,12 +250,14 @@ def _evict_oldest(bucket: Bucket) -> None:
     entries = {e.rev: e for key in bucket.keys.values() for e in key.entries}
     order = sorted(entries, key=lambda rev: (entries[rev].kept, rev))
     old = set(order[: len(order) - goal])
+    newest_kept = max((rev for rev in old if entries[rev].kept), default=0)
     for name in {bucket.key_by_revision[rev] for rev in old}:
         key = bucket.keys[name]
         key.earlier += sum(e.kept for e in key.entries if e.rev in old)
         key.entries = [e for e in key.entries if e.rev not in old]
         if not key.entries:
             del bucket.keys[name]
+            bucket.missed_to = max(bucket.missed_to, newest_kept if key.earlier else 0)
     for rev in old:
         del bucket.key_by_revision[rev]
 
@@ -281,7 +279,9 @@ def _handle_refusal(state: State, bucket: Bucket, event: Store) -> None:
     Create its key if it is new, and make it the last changed one. Filtered-out keys are ignored.
     """
     name = key_of(event.subject)
-    if not _is_key_shown(state, bucket, name):
+    if not name:  # those of a fast client are only counted
+        bucket.refused += event.count
+    if not (name and _is_key_shown(state, bucket, name)):
         return
     headers = _lowercase_headers(event)
     if len(bucket.keys) < MAX_ENTRIES:
@@ -328,34 +328,23 @@ def _handle_drop(bucket: Bucket, event: Drop) -> None:
 
 
 def _apply_stream_report(state: State, report: StreamReport, t: float, place: str) -> None:
-    """Create or update a bucket from its stream's report, or mark it and its watchers as gone.
+    """Create or update a bucket from its stream's report; a recreated bucket starts empty.
 
-    A recreated bucket starts empty. Revisions before the first sequence or beyond the history are marked as
-    removed. Streams that are not buckets of this view are ignored.
+    Revisions that the stream no longer holds, or that are beyond the history, are marked as removed.
     """
-    bucket = _get_bucket(state, report.name, existing=report.gone)
+    bucket = None if report.gone else _get_bucket(state, report.name)
     if bucket is None:
         return
-    if report.gone:
-        bucket.gone = t
-        for watcher in bucket.watchers.values():
-            watcher.gone = min(watcher.gone, t)
-        state.last = bucket.name
-        return
-    if bucket.gone < t:  # the bucket was recreated
-        bucket = state.buckets[bucket.name] = Bucket(name=bucket.name)
-    config, counts = report.config, report.state
+    config, record = report.config, bucket.record
     bucket.place, bucket.history = place, max(0, config.max_msgs_per_subject)
     bucket.ttl, bucket.marker = config.max_age / 1e9, config.subject_delete_marker_ttl / 1e9
     bucket.ttls, bucket.mirror = config.allow_msg_ttl, config.mirror.name if config.mirror else ""
-    bucket.reported_keys, bucket.messages = counts.num_subjects, counts.messages
-    bucket.rev, bucket.first = max(bucket.rev, counts.last_seq), max(bucket.first, counts.first_seq)
+    bucket.rev = record.last
     state.last = state.last or bucket.name
     for key in bucket.keys.values():
         for entry in key.entries:
-            if entry.rev >= bucket.first:
-                break
-            _mark_gone(entry, "gone", t)
+            if not record.first <= entry.rev <= record.last:
+                _mark_gone(entry, "gone", t)
         _enforce_history(bucket, key, t)
 
 
@@ -396,7 +385,7 @@ def _ensure_watcher(state: State, bucket: Bucket, name: str, t: float) -> Watche
         watcher = bucket.watchers[name] = Watcher(consumer=name, no=bucket.watched, created_at=t)
         if len(bucket.watchers) > MAX_WATCHERS:
             oldest = min(bucket.watchers.values(), key=lambda w: (w.gone, w.no))
-            del bucket.watchers[oldest.consumer]
+            bucket.has_more_watchers |= bucket.watchers.pop(oldest.consumer).gone == math.inf
     if record := state.ledger.find(STREAM_PREFIX + bucket.name, name):
         # Before a delivery, the sequence is only where it starts.
         watcher.rev, watcher.told = record.delivered if record.dseq else 0, record.dseq

@@ -7,7 +7,7 @@ import math
 from natslab.drawing.dot import Graph
 from natslab.views.kv.plan import split_buckets
 from natslab.views.kv.state import State
-from natslab.views.kv.summary import watcher_name
+from natslab.views.kv.summary import format_latest, watcher_name
 
 
 def dot(state: State) -> str:
@@ -18,7 +18,7 @@ def dot(state: State) -> str:
         graph.node(bucket_id, bucket.name, shape="cylinder")
         for key in bucket.keys.values():
             key_id = f"key/{bucket.name}/{key.name}"
-            graph.node(key_id, f"{key.name} = {key.value if key.value is not None else 'no value'}")
+            graph.node(key_id, f"{key.name} = {format_latest(bucket, key)}")
             graph.edge(bucket_id, key_id)
             for client in sorted({e.client for e in key.entries if e.client}):
                 graph.node(f"client/{client}", client, shape="plaintext")

@@ -29,8 +29,10 @@ from natslab.views.kv.summary import (
     REMOVAL_TEXTS,
     abridge_value,
     describe,
+    describe_other_keys,
     format_initial,
     format_kept,
+    format_keys,
     format_settings,
     format_value,
     format_verdict,
@@ -61,11 +63,7 @@ def draw(state: State) -> Scene:
         scene.flights += section.flights
         y = section.bottom + 18
     for bucket in others:
-        text = (
-            "deleted"
-            if bucket.gone < math.inf
-            else pluralize(max(len(bucket.keys), bucket.reported_keys), "key")
-        )
+        text = "deleted" if bucket.gone < math.inf else format_keys(bucket)
         runs = [(short_name(bucket.name, 40), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
         scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
         y += 24
@@ -107,9 +105,7 @@ def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
     kept = [(b, e) for plan, b in plans for key in plan.keys for e in plan.shown(key) if e.kept]
     expiring = sum(e.op == "put" and effective_ttl(b, e) > 0 for b, e in kept)
     ops = [e.op for _, e in kept]
-    # A revision that was forgotten before its second report is counted twice in `written`.
-    written = sum(min(b.rev, sum(key.written for key in b.keys.values())) for b in sections)
-    gone = written - sum(key.kept for b in sections for key in b.keys.values())
+    gone = sum(b.record.removed for b in sections) if all(b.record.is_complete for b in sections) else None
     legend = [
         Legend("stored edge base-ground", "square", "value", ops.count("put")),
         Legend("odd fill", "square", "TTL remaining", expiring),
@@ -121,7 +117,7 @@ def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
         Legend("dead fill", "cross", "rejected", sum(not t.ok for t in tries)),
         Legend("edge ink none", "eye", "watcher", watching),
     ]
-    return [item for item in legend if item.count]
+    return [item for item in legend if item.count != 0]
 
 
 class _Section:
@@ -163,8 +159,8 @@ class _Section:
         """Draw the bucket's name and retention settings, with its key count and revision on the right."""
         bucket = self.bucket
         gone = bucket.gone < math.inf
-        pen, keys = Pen(f"bucket/{bucket.name}"), max(len(bucket.keys), bucket.reported_keys)
-        counts = f"{pluralize(keys, 'key')} · revision {format_int(bucket.rev)}"
+        pen, keys = Pen(f"bucket/{bucket.name}"), bucket.count_keys()
+        counts = f"{format_keys(bucket)} · revision {format_int(bucket.rev)}"
         text = f"\u2002{'deleted' if gone else format_settings(bucket)}"
         max_width = self.plan.at.end - NAMES - text_width(counts, "t12") - 24
         name = fit(bucket.name, max(60, max_width - text_width(text, "t12")), "t14 w6")
@@ -180,15 +176,17 @@ class _Section:
         if gone:
             title = f"{sanitize_text(bucket.name)} was deleted."
         light = [f"stream/KV_{bucket.name}"]
-        self.pen.add(pen.group(title, state={"keys": keys, "revision": bucket.rev}, light=light))
+        self.pen.add(
+            pen.group(
+                title, state={"keys": keys.n if keys.is_exact else "?", "revision": bucket.rev}, light=light
+            )
+        )
 
     def draw_placeholder(self) -> float:
         """Draw a box that explains why the bucket has no key lanes, and return the y below it."""
         bucket, text = self.bucket, "no keys yet"
         if bucket.messages:
             text = f"{pluralize(bucket.messages, 'revision')} not observed individually"
-        elif bucket.counted:
-            text = f"{pluralize(bucket.counted, 'revision')} arrived too quickly to show"
         key = f"none/{bucket.name}"
         self.pen.rect(f"{key}/box", NAMES, self.top + 30, self.plan.at.end - NAMES, 44, "ghost", 8)
         self.pen.label(key, (NAMES + self.plan.at.end) / 2, self.top + 56.5, text, "t13 ink3 middle")
@@ -341,6 +339,9 @@ class _Section:
         plan, mark_key = self.plan, f"latest/{self.bucket.name}/{key.name}"
         entry = key.latest
         x = plan.latest
+        if not self.bucket.is_current(key):
+            self.pen.label(mark_key, x, y + 1, "unknown", "t13 ink3")
+            return
         if key.value is None:
             self.pen.label(mark_key, x, y + 1, "no value", "t13 ink3")
             reason = (
@@ -415,20 +416,20 @@ class _Section:
     def draw_hidden_keys(self, y: float) -> float:
         """Draw the count of keys without a lane and a bar strip of their writes; return the y below it."""
         rest, pen = self.plan.rest, Pen(f"more/{self.bucket.name}")
-        text = pluralize(len(rest), "more key")
-        title = f"{text} that changed less often than the keys above."
+        text = describe_other_keys(self.bucket, self.plan)[0]
+        title = "The bars show how often natslab has seen the other keys change."
         pen.label("words", NAMES, y + 11, text, "t12 ink2")
         max_width = self.plan.at.end - self.plan.at.grid
         step = max(1, math.ceil(len(rest) / (max_width / 3)))
         writes = [max(k.written for k in rest[i : i + step]) for i in range(0, len(rest), step)]
-        peak = max(writes)
+        peak = max(1, *writes)
         width = min(7.0, max_width / len(writes))
         d = "".join(
             f"M{self.plan.at.grid + (i + 0.5) * width:.2f} {y + 13:g}V{y + 13 - 4 - 9 * n / peak:.2f}"
             for i, n in enumerate(writes)
         )
         pen.path("comb", d, "edge stored", round(width * 0.6, 2))
-        self.pen.add(pen.group(title, state={"keys": len(rest)}))
+        self.pen.add(pen.group(title))
         return y + 24
 
     def draw_watchers(self, y: float, visible: list[Watcher], hidden: list[Watcher]) -> float:

@@ -7,6 +7,7 @@ import math
 import msgspec
 
 from natslab.views._contract import ViewState
+from natslab.views._counts import Count, StreamLabels
 
 # Limits on how many of each are tracked individually; the counters are unbounded.
 MAX_ENTRIES, MAX_TRIES, MAX_WATCHERS, MAX_INBOXES, MAX_REMOVED = 3_000, 100, 100, 300, 6
@@ -94,10 +95,9 @@ class Watcher(msgspec.Struct, omit_defaults=True):
     is_connected: bool = False  # whether `client` has received a revision and is still connected
 
 
-class Bucket(msgspec.Struct, omit_defaults=True):
+class Bucket(StreamLabels, omit_defaults=True):
     """One KV bucket: its settings, keys, writes and watchers; `gone` is its deletion time, or infinite."""
 
-    name: str
     place: str = ""  # the reporting server: its stream's leader
     keys: dict[str, Key] = {}
     history: int = 0  # revisions kept of each key; 0 = not known yet
@@ -105,21 +105,48 @@ class Bucket(msgspec.Struct, omit_defaults=True):
     marker: float = 0.0  # seconds that the marker of an expired key stays; 0 = no markers
     ttls: bool = False  # per-key TTLs are allowed
     rev: int = 0  # the newest revision
-    first: int = 0  # the oldest revision that the server holds
-    reported_keys: int = 0  # keys, as the server counts them
-    messages: int = 0  # revisions, as the server counts them
-    counted: int = 0  # revisions that arrived too fast to be tracked individually
-    last_counted: int = 0  # the newest of those revisions
-    last_tracked: int = 0  # the newest revision that the stream reader reported individually
+    seen_to: int = 0  # the newest revision that was seen individually
+    missed_to: int = 0  # the newest revision before that one which was not, or which is forgotten
     tries: list[Try] = []
     attempt_count: int = 0
     refused: int = 0
     watchers: dict[str, Watcher] = {}
     watched: int = 0  # watchers ever created
+    has_other_keys: bool = False  # than those that pass the view's filter
+    has_more_watchers: bool = False  # an active one was forgotten
     key_by_revision: dict[int, str] = {}  # revision -> key, for all tracked entries
     last: str = ""  # the key with the latest activity
     mirror: str = ""  # the stream that it mirrors
     gone: float = math.inf
+
+    @property
+    def stream_name(self) -> str:
+        """The name of the bucket's stream."""
+        return STREAM_PREFIX + self.name
+
+    @property
+    def unseen_to(self) -> int:
+        """The newest stored revision that was not seen, or a later one; 0 if there is none."""
+        record = self.record
+        if record.within(self.seen_to + 1, record.last):
+            return record.last
+        return max(record.doubted, self.missed_to if record.within(0, self.missed_to) else 0)
+
+    def is_current(self, key: Key) -> bool:
+        """Return whether no unseen write or removal can have followed a key's latest known revision."""
+        return (key.entries[-1].rev if key.entries else 0) > self.unseen_to or not self.unseen_to
+
+    def count_keys(self) -> Count:
+        """Return the number of keys that have a stored revision, which may be a delete marker."""
+        record, keys = self.record, self.keys.values()
+        if record.is_report_current and record.reported.num_subjects:
+            return Count(record.reported.num_subjects)
+        is_complete = not (self.unseen_to or self.has_other_keys)
+        return Count(sum(bool(key.kept) and self.is_current(key) for key in keys), is_complete)
+
+    def count_watchers(self) -> Count:
+        """Return the number of its active watchers."""
+        return Count(sum(w.gone == math.inf for w in self.watchers.values()), not self.has_more_watchers)
 
     @property
     def live(self) -> list[str]:
@@ -133,6 +160,10 @@ class State(ViewState, kw_only=True):
     buckets: dict[str, Bucket] = {}
     inboxes: dict[str, str] = {}  # open inbox -> client
     last: str = ""  # the bucket with the latest activity
+
+    def __post_init__(self) -> None:
+        for bucket in self.buckets.values():
+            bucket.ledger = self.ledger
 
 
 def start(of: tuple[str, ...] = ()) -> State:

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import first_short, join_note, sanitize_text, short_name, text_width
 from natslab.views._contract import Table, describe_outage, describe_staleness
-from natslab.views.kv.plan import latest_attempt, plan_bucket, split_buckets, visible_watchers
+from natslab.views._counts import Count
+from natslab.views.kv.plan import Plan, latest_attempt, plan_bucket, split_buckets, visible_watchers
 from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try, Watcher
 
 OPS = {"put": "put", "del": "delete", "purge": "purge", "marker": "marker"}
@@ -47,7 +48,28 @@ def format_settings(bucket: Bucket) -> str:
 
 def format_kept(bucket: Bucket, key: Key) -> str:
     """Return how many revisions of a key are retained: "3 of 5", or "3" if the history is unknown."""
-    return f"{key.kept} of {bucket.history}" if bucket.history else format_int(key.kept)
+    count = Count(key.kept, not bucket.unseen_to or key.kept == bucket.history).format()
+    return (count if bucket.is_current(key) else "?") + (f" of {bucket.history}" if bucket.history else "")
+
+
+def format_latest(bucket: Bucket, key: Key) -> str:
+    """Return a key's value, "no value", or "unknown" if an unseen write may have changed it."""
+    return "unknown" if not bucket.is_current(key) else "no value" if key.value is None else key.value
+
+
+def format_keys(bucket: Bucket) -> str:
+    """Return the number of a bucket's keys, such as "3 keys"."""
+    count = bucket.count_keys()
+    return count.format("key") if count.n or count.is_exact else "? keys"
+
+
+def describe_other_keys(bucket: Bucket, plan: Plan) -> tuple[str, str]:
+    """Return how many keys have no lane, and how many revisions they have, as text."""
+    total, drawn = bucket.count_keys(), sum(bool(key.kept) for key in plan.keys)
+    is_certain = all(map(bucket.is_current, plan.keys))
+    keys = Count(max(0, total.n - (drawn if is_certain else len(plan.keys))), total.is_exact and is_certain)
+    revisions = Count(sum(key.kept for key in plan.rest if bucket.is_current(key)), not bucket.unseen_to)
+    return keys.format("more key") if keys.n else "other keys", revisions.format()
 
 
 def format_verdict(attempt: Try) -> str:
@@ -92,17 +114,17 @@ def _headline(bucket: Bucket) -> str:
     """Return the headline for a bucket: its deletion, a refused write, or its last changed key."""
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
-        keys = pluralize(max(len(bucket.keys), bucket.reported_keys), "key")
-        return f"{name} was deleted, along with its {keys}." if bucket.keys else f"{name} was deleted."
+        keys = bucket.count_keys()
+        return f"{name} was deleted{f', along with {format_keys(bucket)}' * bool(keys.n)}."
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)
     if attempt is not None and not attempt.ok and _is_latest(attempt, key):
         return _describe_refusal(attempt)
-    if key is None or not key.entries:
-        if bucket.messages:
-            keys = pluralize(bucket.reported_keys, "key")
-            return f"{name} has {keys}, written before the lab started observing it."
-        return f"Bucket {name} has no keys."
+    if key is None or not key.entries or not bucket.is_current(key):
+        if bucket.unseen_to:
+            size = format_keys(bucket) if bucket.count_keys().n else pluralize(bucket.messages, "revision")
+            return f"{name} has {size}. natslab has not seen its latest changes individually."
+        return f"Bucket {name} has {format_keys(bucket) if bucket.messages else 'no keys'}."
     entry = key.entries[-1]
     key_name, kept = short_name(key.name), format_kept(bucket, key)
     suffix = "" if bucket.history == 1 else f", with {kept} revisions stored" if bucket.history else ""
@@ -199,7 +221,7 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
         and _is_latest(attempt, key)
     ):
         yield "Another write changed the key first. Read the key again, then retry the write."
-    elif key is not None and key.entries and not key.entries[-1].why:
+    elif key is not None and key.entries and not key.entries[-1].why and bucket.is_current(key):
         entry = key.entries[-1]
         lost = sum(e.why == "history" and e.gone >= entry.t for e in key.entries)
         if lost:
@@ -211,12 +233,14 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
             yield "A purge would also remove the older values."
         elif entry.op == "purge":
             yield "Only the purge marker remains."
-    if bucket.counted:
-        yield f"{pluralize(bucket.counted, 'revision')} arrived too quickly to show individually."
+    if bucket.unseen_to:
+        yield "Some revisions were not observed individually."
     active, hidden = visible_watchers(state, bucket)
     active = [w for w in (*active, *hidden) if w.gone == math.inf]
     if len(active) == 1:
         yield f"{watcher_name(active[0])} is watching{_progress_clause(active[0])}."
+    elif bucket.has_more_watchers:
+        yield f"It has {bucket.count_watchers().format('watcher')}."
     elif active:
         lagging = [w for w in active if is_behind(bucket, w)]
         status = f"{pluralize(len(lagging), 'is', 'are')} behind" if lagging else "all are up to date"
@@ -225,7 +249,7 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
 
 def is_behind(bucket: Bucket, watcher: Watcher) -> bool:
     """Return whether an unfiltered watcher has not yet received the bucket's newest revision."""
-    return not watcher.pattern and watcher.rev < bucket.rev
+    return not watcher.pattern and bucket.record.within(watcher.rev + 1, bucket.rev) > 0
 
 
 def _progress_clause(watcher: Watcher) -> str:
@@ -247,9 +271,11 @@ def format_initial(watcher: Watcher) -> str:
     return f"initial values end at {watcher.done}" if watcher.done else "no initial values"
 
 
-def format_retention(entry: Entry) -> str:
+def format_retention(bucket: Bucket, entry: Entry) -> str:
     """Return "stored" for a retained revision, otherwise the reason why it was removed."""
-    return "stored" if entry.kept else REMOVAL_TEXTS[entry.why]
+    if entry.kept:
+        return "stored" if entry.rev > bucket.record.doubted else "perhaps removed"
+    return REMOVAL_TEXTS[entry.why]
 
 
 def format_value(entry: Entry) -> str:
@@ -294,15 +320,15 @@ def table(state: State) -> Table:
     sections, others = split_buckets(state)
     for bucket in sections:
         status = "deleted" if bucket.gone < math.inf else format_settings(bucket)
-        counts = [pluralize(max(len(bucket.keys), bucket.reported_keys), "key")]
+        counts = [format_keys(bucket)]
         active = [w for w in bucket.watchers.values() if w.gone == math.inf]
         if active:
-            counts.append(pluralize(len(active), "watcher"))
+            counts.append(bucket.count_watchers().format("watcher"))
         lagging = sum(is_behind(bucket, w) for w in active)
         if lagging:
-            counts.append(f"{lagging} behind")
-        if bucket.counted:
-            counts.append(f"{format_int(bucket.counted)} counted only")
+            counts.append(f"{Count(lagging, not bucket.has_more_watchers).format()} behind")
+        if bucket.unseen_to:
+            counts.append(f"{pluralize(bucket.messages, 'revision')}, some unseen")
         add_row(
             f"bucket/{bucket.name}",
             bucket.name,
@@ -315,7 +341,7 @@ def table(state: State) -> Table:
         plan = plan_bucket(state, bucket)
         for key in plan.keys:
             kept = f"{format_kept(bucket, key)} stored"
-            value = key.value if key.value is not None else "no value"
+            value = format_latest(bucket, key)
             add_row(f"key/{bucket.name}/{key.name}", key.name, "", "", value, kept, "")
             earlier = plan.left(key)
             if earlier:
@@ -333,7 +359,7 @@ def table(state: State) -> Table:
                     format_int(entry.rev),
                     OPS[entry.op],
                     format_value(entry),
-                    format_retention(entry),
+                    format_retention(bucket, entry),
                     entry.client,
                 )
                 add_row(f"msg/KV_{bucket.name}/{entry.rev}", key.name, *cells)
@@ -343,9 +369,8 @@ def table(state: State) -> Table:
                 cells = ("", op, attempt.value, format_verdict(attempt), attempt.client)
                 add_row(f"try/{bucket.name}/{key.name}", key.name, *cells)
         if plan.rest:
-            rest_text = pluralize(len(plan.rest), "more key")
-            kept = f"{format_int(sum(k.kept for k in plan.rest))} stored"
-            add_row(f"more/{bucket.name}", rest_text, "", "", "", kept, "")
+            rest_text, kept = describe_other_keys(bucket, plan)
+            add_row(f"more/{bucket.name}", rest_text, "", "", "", f"{kept} stored", "")
         visible, hidden = visible_watchers(state, bucket)
         for watcher in visible:
             role = "watcher" if watcher.gone == math.inf else "stopped watcher"
@@ -354,12 +379,12 @@ def table(state: State) -> Table:
                 role, "", format_initial(watcher), watcher_name(watcher),
             )  # fmt: skip
         if hidden:
-            count = sum(w.gone == math.inf for w in (*visible, *hidden))
+            count = bucket.count_watchers().format()
             add_row(
                 f"watchers/{bucket.name}", f"{len(hidden)} more", "", "watchers", "", f"{count} active", ""
             )
     for bucket in others:
         status = "deleted" if bucket.gone < math.inf else format_settings(bucket)
-        keys = pluralize(max(len(bucket.keys), bucket.reported_keys), "key")
+        keys = format_keys(bucket)
         add_row(f"bucket/{bucket.name}", bucket.name, format_int(bucket.rev), "bucket", keys, status, "")
     return result

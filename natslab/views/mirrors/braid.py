@@ -10,6 +10,7 @@ from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.views._counts import Count
 from natslab.views.mirrors.plan import GAP, NAMES, SLIM, SLOT, Places, max_slots, width_for_numbers
 from natslab.views.mirrors.state import Link, Stream
 
@@ -72,9 +73,11 @@ def format_unsourced(stream: Stream) -> str:
     """Return text that counts a stream's directly published and untracked messages; "" if none."""
     parts = []
     if stream.published_directly:
-        parts.append(f"{pluralize(stream.published_directly, 'message')} published directly")
+        parts.append(
+            f"{Count(stream.published_directly, not stream.untracked).format('message')} published directly"
+        )
     if stream.untracked:
-        parts.append(f"{pluralize(stream.untracked, 'message')} arrived too quickly to show")
+        parts.append(f"{pluralize(stream.untracked, 'message')} not observed individually")
     return ", ".join(parts)
 
 
@@ -109,10 +112,12 @@ def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> 
     """Return a source row's label as one group: the origin's name and how many messages came from it."""
     pen = Pen(f"braid/{stream.name}/{link.index}")
     pen.label("name", NAMES, y + 4, link.origin, "t13", max_width=places.grid - NAMES - 20)
-    if link.carried:
-        pen.label("count", places.side, y + 6, format_int(link.carried), "t20 w6 num")
-        x = places.side + text_width(format_int(link.carried), "t20 w6") + 6
+    count = stream.count_carried(link)
+    if count.n:
+        text = "≥" * (not count.is_exact) + format_int(count.n)
+        pen.label("count", places.side, y + 6, text, "t20 w6 num")
+        x = places.side + text_width(text, "t20 w6") + 6
         pen.label("word", x, y + 5, "copied", "t12 ink3")
     name = short_name(link.origin, 40)
-    title = f"{pluralize(link.carried, 'message')} in {short_name(stream.name, 40)} came from {name}."
+    title = f"{short_name(stream.name, 40)} has copied {count.format('message')} from {name}."
     return pen.group(title, state={"came": link.carried})

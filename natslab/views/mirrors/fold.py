@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
 
 from natslab._util.name_hash import hash_name
 from natslab.drawing.text import sanitize_text
@@ -16,7 +15,6 @@ from natslab.views.mirrors.state import (
     MAX_BOUNCES,
     MAX_MISSING,
     MAX_RECENT,
-    MAX_STREAMS,
     MAX_WIRES,
     Bounce,
     Link,
@@ -49,6 +47,16 @@ def fold(state: State, event: Event) -> None:
         state.domains[event.name] = event.domain or state.domains.get(event.name, "")
     elif isinstance(event, events.Link):
         _handle_wire(state, event)
+    for entry in state.ledger.entries:
+        if entry.kind == "gone" and entry.stream in state.streams:
+            _end_stream(state, state.streams[entry.stream], event.t)
+
+
+def _end_stream(state: State, stream: Stream, t: float) -> None:
+    """Remove a deleted stream, or only mark it as gone if it is an origin."""
+    stream.gone, stream.is_reported, stream.links = t, False, []
+    if not any(li.origin == stream.name for s in state.streams.values() for li in s.links):
+        del state.streams[stream.name]
 
 
 def _handle_wire(state: State, event: events.Link) -> None:
@@ -60,11 +68,15 @@ def _handle_wire(state: State, event: events.Link) -> None:
         state.wires[key] = Wire(a=event.a, b=event.b, type=event.type, state=event.state)
 
 
-def _ensure_stream(state: State, name: str) -> Stream | None:
-    """Return the stream called `name`, creating it if needed; None if the stream limit is reached."""
+def _ensure_stream(state: State, name: str) -> Stream:
+    """Return the stream called `name`. It is added if it is new, and starts empty if it was recreated."""
     stream = state.streams.get(name)
-    if stream is None and len(state.streams) < MAX_STREAMS:
+    if stream is None or (stream.gone < math.inf and name in state.ledger.streams):
+        for copy in state.streams.values() if stream else ():
+            if copy.mirror and copy.links[0].origin == name:
+                copy.links[0].skips = copy.last
         stream = state.streams[name] = Stream(name=name)
+        stream.ledger = state.ledger
     return stream
 
 
@@ -77,7 +89,7 @@ def _handle_refusal(state: State, event: Store) -> None:
     stream = state.streams.get(target)
     if stream is None or not stream.links:
         return
-    state.bounced += 1
+    state.bounced += event.count
     bounce = Bounce(
         stream=target,
         code=event.code,
@@ -90,26 +102,14 @@ def _handle_refusal(state: State, event: Store) -> None:
 
 
 def _handle_store(state: State, event: Store) -> None:
-    """Count a stored message in its stream, and attribute it to a source, the mirror or a publisher.
+    """Remember a stored message's subject, and attribute it to a source, the mirror or a publisher.
 
-    Create the stream if needed, advance its sequence range and remember the subject. A sourced message waits
-    in `stream.early` until the stream is reported. Any new message after the stream's deletion is ignored.
+    A sourced message waits in `stream.early` until the stream is reported.
     """
-    stream = _ensure_stream(state, event.stream)
-    if stream is None:
+    if event.stream not in state.ledger.streams:
         return
-    if event.seq > stream.last:
-        if event.t >= stream.gone:
-            return
-        if stream.mirror and event.count == 1 and (origin := state.streams.get(stream.links[0].origin)):
-            skipped = range(stream.last + 1, event.seq) if stream.last else ()
-            _record_missing(
-                stream, [seq for seq in skipped[-MAX_MISSING:] if seq in origin.missing], "deleted"
-            )
-        stream.messages += min(event.count, event.seq - stream.last)  # a report may include some
-        stream.last = event.seq
-        stream.first = stream.first or event.seq - event.count + 1
-    if event.count == 1:
+    stream = _ensure_stream(state, event.stream)
+    if event.count == 1 and not stream.by_events:
         stream.last_tracked = max(stream.last_tracked, event.seq)
     if event.subject and event.count == 1:
         stream.recent[event.seq] = event.subject
@@ -122,10 +122,8 @@ def _handle_store(state: State, event: Store) -> None:
         _record_sourced(stream, header, event.seq, event.t)
     elif stream.mirror:
         stream.links[0].moved = max(stream.links[0].moved, event.t)
-    elif not event.client and event.count > 1:
-        stream.untracked += event.count
-    elif not event.client:
-        stream.published_directly += 1
+    elif event.client if stream.by_events else not event.client and event.count == 1 and event.subject:
+        stream.published_directly += event.count
 
 
 def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> None:
@@ -156,23 +154,12 @@ def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> Non
 
 
 def _handle_drop(stream: Stream, event: Drop) -> None:
-    """Record a Drop event's sequences and reason in `stream.missing`, unless the range is too large.
-
-    Only the newest MAX_MISSING are kept. The message count excludes them.
-    """
-    if event.why == LOST:  # no gap: these sequences will be assigned again
-        stream.last, stream.messages = event.seq - 1, max(0, stream.messages - event.count)
-        return
+    """Record in `stream.missing` why the newest of a Drop event's sequences have no message."""
     last = max(event.last, event.seq)
-    if last - event.seq < MAX_MISSING:
-        _record_missing(stream, range(event.seq, last + 1), event.why or "gone")
-        # Not a subtraction, because a report may already include this removal.
-        gaps = sum(stream.first <= seq <= stream.last for seq in stream.missing)
-        stream.messages = min(stream.messages, stream.last - stream.first + 1 - gaps)
-
-
-def _record_missing(stream: Stream, seqs: Iterable[int], why: str) -> None:
-    stream.missing |= dict.fromkeys(seqs, why)
+    span = range(event.seq, last + 1)
+    seqs = [seq for seq in span[-MAX_MISSING:] if seq not in stream.missing]
+    if event.why != LOST and event.count in (len(span), len(seqs)):  # lost sequences will be assigned again
+        stream.missing |= dict.fromkeys(seqs, event.why)
     while len(stream.missing) > MAX_MISSING:
         del stream.missing[next(iter(stream.missing))]
 
@@ -180,45 +167,26 @@ def _record_missing(stream: Stream, seqs: Iterable[int], why: str) -> None:
 def _apply_stream_report(state: State, report: StreamReport, t: float, place: str) -> None:
     """Create or update a stream and its links from its report, and raise the affected links' peak lag.
 
-    Sourced messages waiting in `early` are attributed. A deleted stream is removed, or only marked as gone if
-    it is an origin. A recreated one starts empty, and its mirrors get `skips`.
+    Sourced messages waiting in `early` are attributed.
     """
-    name = report.name
-    stream = _ensure_stream(state, name)
-    if stream is None:
-        return
     if report.gone:
-        stream.gone, stream.is_reported, stream.links, stream.messages = t, False, [], 0
-        if not any(li.origin == name for s in state.streams.values() for li in s.links):
-            del state.streams[name]
         return
-    if stream.gone < math.inf:
-        stream = state.streams[name] = Stream(name=name)
-        for copy in state.streams.values():
-            if copy.mirror and copy.links[0].origin == name:
-                copy.links[0].skips = copy.last
-    if "@" in name:
-        _resolve_origins(state)
-    old_last = stream.last
-    stream.is_reported, stream.place = True, place
-    stream.subjects = report.config.subjects or []
-    stream.first, stream.messages = report.state.first_seq, report.state.messages
-    newer = stream.last - report.state.last_seq
-    if newer > 0:
-        stream.messages += newer  # stored after the server made its report
-        stream.first = stream.first or stream.last - newer + 1
-    else:
-        stream.last -= newer
+    stream = _ensure_stream(state, name := report.name)
+    is_new, stream.is_reported, stream.place = not stream.is_reported, True, place
+    stream.subjects, stream.by_events = report.config.subjects or [], report.kept == "events"
     _update_links(state, stream, report, t)
+    if is_new:
+        _resolve_origins(state)
     for header, copy_seq, stored_at in stream.early:
         _record_sourced(stream, header, copy_seq, stored_at)
-    stream.early = []
-    if stream.mirror and stream.last > old_last:
+    if stream.last > stream.reported_last and len(stream.links) == 1 and not stream.subjects:
         stream.links[0].moved = t
+    stream.early, stream.reported_last = [], stream.last
     for s in state.streams.values():
         for link in s.links:
             if name in (link.copy, link.origin):
-                link.peak = max(link.peak, behind(state, link))
+                link.peak = max(link.peak, lag := behind(state, link))
+                link.behind_since = min(link.behind_since, t) if lag else math.inf
 
 
 def _update_links(state: State, stream: Stream, report: StreamReport, t: float) -> None:
@@ -248,8 +216,8 @@ def _update_links(state: State, stream: Stream, report: StreamReport, t: float) 
 
 
 def _resolve_origins(state: State) -> None:
-    """Look up the origin of every external link again, because a stream or an import may be new."""
-    for link in [li for stream in state.streams.values() for li in stream.links if li.external]:
+    """Look up the origin of every link again, because a stream or an import may be new."""
+    for link in [li for stream in state.streams.values() for li in stream.links]:
         _resolve_origin(state, link)
 
 
@@ -258,8 +226,14 @@ def _resolve_origin(state: State, link: Link) -> None:
     name = link.origin.partition("@")[0]
     if account := _find_exporter(state, link, name):
         link.origin, link.imported = name if account == state.default_account else f"{name}@{account}", True
-    elif (qualified := f"{link.origin}@{parse_domain(link.external)}") in state.streams:
-        link.origin = qualified
+    else:
+        own = state.domains.get(state.streams[link.copy].place, "")
+        domain = parse_domain(link.external) if link.external else own
+        # A stream's name has its domain only if another domain had a stream of that name first.
+        plain = link.origin.removesuffix(f"@{own}")
+        link.origin = next(
+            (n for n in (f"{plain}@{domain}", plain) if n in state.ledger.streams), link.origin
+        )
     _ensure_stream(state, link.origin)
 
 

@@ -11,6 +11,7 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene, walk
 from natslab.drawing.shapes import points_path, translate_path
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
+from natslab.tape.event import ABSENT, SKIPPED
 from natslab.views._contract import blank_scene
 from natslab.views._rows import draw_omission
 from natslab.views.mirrors.braid import draw_braid
@@ -30,6 +31,7 @@ from natslab.views.mirrors.state import (
     State,
     Stream,
     behind,
+    count_spared,
     find_loops,
     iter_links,
     link_problem,
@@ -56,7 +58,7 @@ NOTABLE_LAG = 100  # a peak lag of at least this is still mentioned after catchi
 #: The label for each reason why a message was removed from its stream.
 REASON_LABELS = {
     "": "removed", "max_age": "max_age", "max_msgs": "max_msgs", "max_bytes": "max_bytes", "ttl": "expired",
-    "max_msgs_per_subject": "subject limit", "rollup": "rolled up",
+    "max_msgs_per_subject": "subject limit", "rollup": "rolled up", ABSENT: "no message",
 }  # fmt: skip
 
 
@@ -236,6 +238,7 @@ class _Block:
             self.draw_bar(key, origin, y, origin.first, origin.last)
             return
         gone: list[tuple[float, str]] = []
+        unknown = "" if origin.record.is_complete and SKIPPED not in origin.record.drops else ABSENT
         for seq in range(self.block.low, origin.last + 1):
             mark_key, x = f"msg/{origin.name}/{seq}", self.block.x(seq)
             if origin.has(seq):
@@ -244,9 +247,9 @@ class _Block:
                 title = f"Message {seq} in {short_name(origin.name, 40)}{suffix}."
                 self.draw_slot(mark_key, x, y, str(seq), "here", title)
             else:
-                reason = "deleted" if origin.gone < math.inf else origin.missing.get(seq, "")
+                reason = "deleted" if origin.gone < math.inf else origin.missing.get(seq, unknown)
                 gone.append((x, REASON_LABELS.get(reason, reason)))
-                title = f"Message {seq} is no longer in {short_name(origin.name, 40)} ({gone[-1][1]})."
+                title = f"{short_name(origin.name, 40)} has no message {seq} ({gone[-1][1]})."
                 self.draw_slot(mark_key, x, y, str(seq), "gone", title)
         used, previous, end = 0.0, "", 0.0
         for x, reason in gone:
@@ -300,12 +303,9 @@ class _Block:
         )
         details = {"first": first, "last": last}
         self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "stored fill", 3, title=title, state=details)
-        holes = ""
-        for seq in sorted(s for s in stream.missing if first < s < last):
-            holes += f"M{block.x(seq + 0.5):g} {y - 8:g}V{y + 8:g}"
-        if holes:
-            width = max(1.0, round(block.x(2) - block.x(1), 2))
-            self.pen.path(f"{key}/holes", holes, "edge ground", width)
+        gaps = [(block.x(a), block.x(b + 1)) for a, b in stream.record.gaps if first < a and b < last]
+        if holes := "".join(dict.fromkeys(f"M{a:.0f} {y:g}H{max(b, a + 1):.0f}" for a, b in gaps)):
+            self.pen.path(f"{key}/holes", holes, "edge ground", 16)
         low, high = format_int(first), format_int(last)
         self.pen.label(f"{key}/last", max(x1, x0 + 40), y + 23, high, "t11 num end")
         if x1 - x0 > text_width(low + high, "t11") + 20:
@@ -366,9 +366,8 @@ class _Block:
         elif (link.copy, link.origin) in find_loops(self.state):
             text = "loop: copies both ways"
         elif kept:
-            text = (
-                f"{format_int(kept)} no longer in origin" if dims is WIDE else f"{format_int(kept)} only here"
-            )
+            count = "≥" * (not count_spared(self.state, link).is_exact) + format_int(kept)
+            text = f"{count} no longer in origin" if dims is WIDE else f"{count} only here"
         elif link.peak >= NOTABLE_LAG and link.cut == math.inf:
             text = f"peak lag {format_int(link.peak)}"
         pen = Pen(key)
@@ -415,7 +414,7 @@ class _Block:
                 )
             elif copy_seq and copy_seq <= copy.last:
                 self.draw_slot(
-                    mark_key, x, y, str(copy_seq), "gone", f"Message {seq} is no longer in {name}.", light
+                    mark_key, x, y, str(copy_seq), "gone", f"{name} has no message {copy_seq}.", light
                 )
             elif not link.takes(origin.recent.get(seq, "")) and seq in origin.recent:
                 self.draw_filtered(

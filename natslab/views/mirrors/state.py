@@ -9,9 +9,10 @@ import msgspec
 
 from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
+from natslab.views._counts import Count, StreamLabels
 
 # Limits on how many of each are tracked individually; the counters are unbounded.
-MAX_STREAMS, MAX_MISSING, MAX_RECENT, MAX_BOUNCES, MAX_WIRES = 300, 500, 64, 20, 400
+MAX_MISSING, MAX_RECENT, MAX_BOUNCES, MAX_WIRES = 500, 64, 20, 400
 
 
 class Link(msgspec.Struct, omit_defaults=True):
@@ -28,6 +29,7 @@ class Link(msgspec.Struct, omit_defaults=True):
     imported: bool = False  # that prefix leads through a service import to the account of `origin`
     lag: int = 0  # messages not copied yet, as the server reports
     peak: int = 0  # the highest lag seen
+    behind_since: float = math.inf  # tape time of the first of the reports in a row that show a lag
     error: str = ""  # the server's error description
     reported_at: float = 0.0  # tape time of the server's last report on it
     moved: float = -math.inf  # tape time of the last copied message
@@ -52,24 +54,47 @@ class Link(msgspec.Struct, omit_defaults=True):
         return not self.patterns or any(matches(p, subject) for p in self.patterns)
 
 
-class Stream(msgspec.Struct, omit_defaults=True):
+class Stream(StreamLabels, omit_defaults=True):
     """A stream as an origin or a copy; `gone` is the tape time of its deletion, or infinite."""
 
-    name: str
     place: str = ""  # the reporting server: its leader
     is_reported: bool = False  # a server has reported it
     subjects: list[str] = []
-    first: int = 0
-    last: int = 0
-    messages: int = 0
+    reported_last: int = 0  # its last sequence at its latest report
+    by_events: bool = False  # its messages are not read, so they come without their headers
     missing: dict[int, str] = {}  # removed sequence -> reason
     recent: dict[int, str] = {}  # subjects of the newest messages
     last_tracked: int = 0  # the newest sequence that was reported individually
     published_directly: int = 0  # messages published directly, not copied
-    untracked: int = 0  # messages that arrived too fast to be tracked individually
     links: list[Link] = []  # its mirror or its sources
     early: list[tuple[str, int, float]] = []  # seen before its config: (source header, sequence, time)
     gone: float = math.inf
+
+    @property
+    def messages(self) -> int:
+        """The number of stored messages; 0 once it is deleted."""
+        return self.record.messages if self.gone == math.inf else 0
+
+    @property
+    def first(self) -> int:
+        """The sequence of its oldest message; 0 if it has never had one."""
+        return self.record.first if self.last else 0
+
+    @property
+    def last(self) -> int:
+        """The highest sequence that it has assigned."""
+        return self.record.last
+
+    @property
+    def untracked(self) -> int:
+        """The number of messages that it has stored of which natslab has not seen where they came from."""
+        if self.record.is_mirror:
+            return 0
+        return max(0, self.record.received - self.published_directly - sum(li.carried for li in self.links))
+
+    def count_carried(self, link: Link) -> Count:
+        """Return the number of messages that have come from one of its sources."""
+        return Count(link.carried, not self.untracked)
 
     @property
     def mirror(self) -> bool:
@@ -78,7 +103,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     def has(self, seq: int) -> bool:
         """Return whether the stream holds the message with sequence `seq`, as far as is known."""
-        return 0 < self.first <= seq <= self.last and seq not in self.missing and self.gone == math.inf
+        return self.gone == math.inf and self.record.holds(seq)
 
 
 class Wire(msgspec.Struct, omit_defaults=True):
@@ -115,6 +140,10 @@ class State(ViewState, kw_only=True):
     wires: dict[str, Wire] = {}  # "a>b"
     domains: dict[str, str] = {}  # server -> its JetStream domain
 
+    def __post_init__(self) -> None:
+        for stream in self.streams.values():
+            stream.ledger = self.ledger
+
     @property
     def links(self) -> list[Link]:
         """All mirror and source links that pass the filter, including removed ones."""
@@ -147,14 +176,24 @@ def parse_domain(external: str) -> str:
 def origin_of(state: State, link: Link) -> Stream | None:
     """Return a link's origin stream, or None if it is not tracked.
 
-    An external origin must be in the JetStream domain or the account that its API prefix leads to.
+    It must be in the copy's JetStream domain, or in the domain or account that its API prefix leads to.
     """
-    if not link.external or link.imported:
-        return state.streams.get(link.origin)
-    domain, origin = parse_domain(link.external), state.streams.get(link.origin)
-    if not domain or origin is None:
+    origin = state.streams.get(link.origin)
+    if link.imported or origin is None:
+        return origin
+    if not link.external:
+        return None if find_foreign_domain(state, link) is not None else origin
+    domain = parse_domain(link.external)
+    return origin if domain and state.domains.get(origin.place, "") == domain else None
+
+
+def find_foreign_domain(state: State, link: Link) -> str | None:
+    """Return the JetStream domain of a link's origin, if the link needs an API prefix for it and has none."""
+    origin, copy = state.streams.get(link.origin), state.streams.get(link.copy)
+    if link.external or not (origin and origin.place and copy and copy.place):
         return None
-    return origin if state.domains.get(origin.place, "") == domain else None
+    domain = state.domains.get(origin.place, "")
+    return None if domain == state.domains.get(copy.place, "") else domain
 
 
 def can_compute_lag(state: State, link: Link) -> bool:
@@ -183,9 +222,9 @@ def behind(state: State, link: Link) -> int:
     copied = copy.last if link.mirror else link.reached
     if not copied and link.late:
         return link.lag
-    copied = max(copied, origin.first - 1)
-    missing = max(0, origin.last - copied - sum(copied < seq <= origin.last for seq in origin.missing))
-    return missing if link.mirror else max(link.lag, missing)
+    missing = max(0, origin.record.within(copied + 1, origin.last) - origin.record.unlocated)
+    is_exact = link.mirror and (copied < origin.first or not origin.record.unlocated)
+    return missing if is_exact else max(link.lag, missing)
 
 
 def unreachable_reason(state: State, link: Link) -> str:
@@ -245,18 +284,26 @@ def reached(state: State, link: Link) -> int:
 
 
 def spared(state: State, link: Link) -> int:
+    """Return how many messages the copy is known to hold although the origin has removed them."""
+    return count_spared(state, link).n
+
+
+def count_spared(state: State, link: Link) -> Count:
     """Return how many messages the copy still holds although the origin has removed them.
 
-    Return 0 for a removed link or an unknown origin. For sources and filtered mirrors only the messages in
-    `link.pairs` count.
+    It is 0 for a removed link or an unknown origin. Of a source, only the messages in `link.pairs` count.
     """
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if origin is None or copy is None or not origin.is_reported or link.cut < math.inf:
-        return 0
-    if link.mirror and not link.patterns:
-        early = max(0, copy.last - origin.last)  # the origin's report is older than the copy's
-        return max(0, copy.messages - origin.messages + behind(state, link) - early)
-    return sum(not origin.has(a) and copy.has(b) for a, b in link.pairs)
+        return Count(0)
+    source, own = origin.record, copy.record
+    if link.mirror:
+        count = sum(own.within(a, b) for a, b in [[0, source.first - 1], *source.gaps]) - own.unlocated
+        surplus = own.within(0, source.last) - own.unlocated - source.messages
+        return Count(max(0, count, surplus), not (own.unlocated or source.unlocated))
+    count = sum(a <= source.last and not source.holds(a) and own.holds(b) for a, b in link.pairs)
+    is_exact = link.carried == len(link.pairs) and not (copy.untracked or own.unlocated or source.unlocated)
+    return Count(max(0, count - own.unlocated), is_exact)
 
 
 def find_loops(state: State) -> set[tuple[str, str]]:
@@ -299,9 +346,12 @@ def link_problem(state: State, link: Link) -> str:
         return "the origin was deleted"
     if is_ahead(state, link):
         return "the origin was recreated"
+    if (domain := find_foreign_domain(state, link)) is not None:
+        return f"the origin is in the domain {domain}" if domain else "the origin is outside its domain"
     if link.error:
         return link.error
-    if not origin.is_reported and not link.external and link.reported_at and state.now - link.reported_at > 1:
+    is_absent = link.origin not in state.ledger.streams and not link.external
+    if is_absent and link.reported_at and state.now - link.reported_at > 1:
         return "the origin is missing"
     return unreachable_reason(state, link)
 

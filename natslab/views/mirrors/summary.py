@@ -18,6 +18,8 @@ from natslab.views.mirrors.state import (
     Stream,
     behind,
     can_compute_lag,
+    count_spared,
+    find_foreign_domain,
     find_loops,
     is_ahead,
     iter_links,
@@ -26,6 +28,8 @@ from natslab.views.mirrors.state import (
     spared,
     unreachable_reason,
 )
+
+STALLED_AFTER = 5.0  # seconds
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -83,7 +87,7 @@ def _headline(state: State, links: list[Link]) -> str:
     kept = sorted((li for li in active if spared(state, li)), key=lambda li: -spared(state, li))
     if kept:
         link = kept[0]
-        count = pluralize(spared(state, link), "message")
+        count = count_spared(state, link).format("message")
         return f"{_short(link.copy)} still stores {count} that {_short(link.origin)} no longer has."
     cut = [li for li in links if li.cut < math.inf]
     if cut and not active:
@@ -143,6 +147,8 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
             f"{_short(skipping.copy)} skips the new origin's messages up to sequence "
             f"{format_int(skipping.skips)}."
         )
+    elif stray := next((li for li in active if find_foreign_domain(state, li) is not None), None):
+        yield f"To copy from another domain, {_short(stray.copy)} needs that domain's API prefix as external."
     elif any(link_problem(state, li) for li in active):
         unreachable = any(cut_off_reason(state, li) for li in active)
         yield (
@@ -159,14 +165,18 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     if find_loops(state):
         yield "These streams copy each other, and only their filters stop messages from looping."
     kept = [li for li in active if spared(state, li)]
-    if kept and {reason for li in kept for reason in stream_of(state, li.origin).missing.values()} == {
-        "acked"
-    }:
+    reasons = {why for li in kept for why in stream_of(state, li.origin).record.removals}
+    if reasons == {"acked"}:
         yield "The origin removes acked messages, and copying counts as an ack. The copy keeps them."
-    elif kept:
+    elif reasons & {"deleted", "purged"}:
         yield "Deletes and purges are not copied, but later writes are, so a copy is not a backup."
+    elif kept:
+        yield "Removals are not copied: a copy keeps messages according to its own limits."
     lagging = [li for li in active if behind(state, li)]
-    if lagging:
+    unexplained = [li for li in lagging if not link_problem(state, li)]
+    if stalled := next((li for li in unexplained if _is_stalled(state, li)), None):
+        yield f"natslab has not seen {_short(stalled.copy)} copy lately, but its server reports no error."
+    elif unexplained:
         yield "Messages are copied after the publisher receives its PubAck, so there is always some lag."
     cut = [li for li in links if li.cut < math.inf]
     if cut and cut[-1].mirror and active:
@@ -178,6 +188,11 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
         yield "A mirror keeps the origin's sequence numbers and does not accept direct writes."
     elif has_source and not lagging:
         yield "A sourced message gets a new sequence number and a header that names its origin."
+
+
+def _is_stalled(state: State, link: Link) -> bool:
+    """Return whether a lagging link has had time to copy something, and has not been seen to do so."""
+    return state.now - max(link.moved, link.behind_since) > STALLED_AFTER
 
 
 def format_kind(link: Link, stream: Stream) -> str:
@@ -263,7 +278,7 @@ def table(state: State) -> Table:
     for stream in multi_source_streams(state):
         for link in stream.links:
             if not link.mirror and link.cut == math.inf:
-                carried = format_int(link.carried) if link.carried else ""
+                carried = stream.count_carried(link).format() if link.carried else ""
                 add_row(
                     f"braid/{stream.name}/{link.index}",
                     stream.name,
@@ -294,7 +309,7 @@ def _link_notes(state: State, link: Link) -> Iterator[str]:
     if format_filters(link):
         yield format_filters(link)
     if spared(state, link):
-        yield f"{format_int(spared(state, link))} no longer in origin"
+        yield f"{count_spared(state, link).format()} no longer in origin"
     if reached(state, link) and not link.mirror:
         yield f"reached sequence {format_int(reached(state, link))}"
     bounce = next((b for b in reversed(state.bounces) if b.stream == link.copy), None)

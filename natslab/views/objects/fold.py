@@ -59,30 +59,31 @@ def fold(state: State, event: Event) -> None:
             _handle_drop(bucket, seqs, event.why or "removed")
     elif isinstance(event, Snap) and isinstance(report := decode_report(event), StreamReport):
         _apply_stream_report(state, report, event.place)
+    for entry in state.ledger.entries:
+        if entry.kind == "gone" and entry.stream.startswith("OBJ_"):
+            state.buckets.pop(entry.stream.removeprefix("OBJ_"), None)
 
 
 def _ensure_bucket(state: State, stream: str) -> Bucket | None:
     """Return the bucket stored in `stream`, creating it if needed; None if not OBJ_* or filtered out."""
     name = stream.removeprefix("OBJ_")
-    if name == stream or (state.of and name not in state.of and stream not in state.of):
+    is_wanted = not state.of or name in state.of or stream in state.of
+    if name == stream or not is_wanted or stream not in state.ledger.streams:
         return None
-    return state.buckets.setdefault(name, Bucket(name))
+    if name not in state.buckets:
+        state.buckets[name] = Bucket(name)
+        state.buckets[name].ledger = state.ledger
+    return state.buckets[name]
 
 
 def _apply_stream_report(state: State, report: StreamReport, place: str) -> None:
-    """Create or update a bucket (counts, limits) from its stream's report, or remove it if deleted.
-
-    Streams that are not OBJ_*, or are filtered out, are ignored.
-    """
-    bucket = _ensure_bucket(state, report.name)
-    if bucket is None:
-        return
-    if report.gone:
-        del state.buckets[bucket.name]
-        return
-    config, counts = report.config, report.state
-    bucket.messages, bucket.last, bucket.bytes = counts.messages, counts.last_seq, counts.bytes
-    bucket.max_bytes, bucket.sealed, bucket.place = max(0, config.max_bytes), config.sealed, place
+    """Create or update a bucket from its stream's report, and forget the messages that it no longer holds."""
+    if bucket := _ensure_bucket(state, report.name):
+        config, record = report.config, bucket.record
+        bucket.max_bytes, bucket.sealed, bucket.place = max(0, config.max_bytes), config.sealed, place
+        _handle_drop(
+            bucket, [seq for seq in bucket.stored if not record.first <= seq <= record.last], "removed"
+        )
 
 
 def _handle_store(bucket: Bucket, event: Store) -> None:
@@ -90,7 +91,7 @@ def _handle_store(bucket: Bucket, event: Store) -> None:
 
     A message may be reported twice, by its publisher and from the stream's file; it is recorded once.
     """
-    match event.subject.split(".", 3):
+    match event.subject.split(".", 3) if bucket.record.holds(event.seq) else []:
         case ["$O", _, "C", nuid] if len(bucket.stored) < MAX_MESSAGES:
             chunks = bucket.uploads.setdefault(nuid, Upload()).chunks
             if event.seq not in chunks:

@@ -74,7 +74,7 @@ def _draw_heading(section: Section, width: int, y: float) -> Group:
     bucket, right = section.bucket, width - LEFT
     pen = Pen(f"store/{bucket.name}")
     draw_caption(pen, "name", LEFT, 16, (bucket.name, format_contents(section)), right - 230, "t14 w6")
-    usage = "? B" if bucket.unreported else format_usage(section)
+    usage = format_usage(section) if bucket.record.is_report_current else "? B"
     pen.label("bytes", right, 13, f"{usage} used", "t12 ink2 num end")
     if bucket.max_bytes:
         length = WIDTH - LEFT - VERDICT

@@ -8,6 +8,7 @@ import msgspec
 
 from natslab._util.text import natural_key
 from natslab.views._contract import ViewState
+from natslab.views._counts import StreamLabels
 
 MAX_ROWS, MAX_BUCKETS = 10, 3  # rows per bucket, and buckets that show rows
 
@@ -55,37 +56,38 @@ class Row(NamedTuple):
     missing: int  # missing chunks of a damaged object
 
 
-class Bucket(msgspec.Struct):
+class Bucket(StreamLabels):
     """One object store, with its objects and chunks."""
 
-    name: str
     objects: dict[str, Meta] = {}
     uploads: dict[str, Upload] = {}  # by nuid
     stored: dict[int, str] = {}  # sequence -> a chunk's nuid or a meta record's object name
     place: str = ""
-    # From the server's last report:
-    messages: int = 0
-    last: int = 0
-    bytes: int = 0
     max_bytes: int = 0
     sealed: bool = False
 
     @property
-    def unseen(self) -> int:
-        """The server's message count minus the messages tracked individually; may be negative."""
-        return self.messages - sum(seq <= self.last for seq in self.stored)
+    def stream_name(self) -> str:
+        """The name of the store's stream."""
+        return f"OBJ_{self.name}"
 
     @property
-    def unreported(self) -> int:
-        """The messages that were stored after the server's latest report."""
-        return sum(seq > self.last for seq in self.stored)
+    def bytes(self) -> int:
+        """Its size in the server's latest report."""
+        return self.record.reported.bytes
+
+    @property
+    def unseen(self) -> int:
+        """The number of messages that were stored or removed without natslab seeing which they are."""
+        record = self.record
+        return max(0, record.within(record.first, record.last) - len(self.stored)) + record.unlocated
 
     def rows(self) -> list[Row]:
         """Return a Row per object by name, each followed by its replaced version, then the ownerless chunks.
 
         A replaced version gets its row only once its chunks are gone; until then they count as ownerless.
         """
-        unseen = self.unseen
+        unseen, record = self.unseen, self.record
         # An unreadable meta record may own any of the chunks.
         uncertain = unseen != 0 or any(not (meta.nuid or meta.link) for meta in self.objects.values())
         taken = {meta.nuid for meta in self.objects.values() if not meta.deleted}
@@ -93,7 +95,8 @@ class Bucket(msgspec.Struct):
         for name in sorted(self.objects, key=natural_key):
             meta = self.objects[name]
             row = self._build_row(f"object/{self.name}/{meta.seq}", name, meta.nuid, meta)
-            rows.append(_with_status(row, meta, unseen, reported=meta.seq <= self.last))
+            is_counted = not unseen and meta.seq <= record.reported.last_seq
+            rows.append(_with_status(row, meta, is_counted=is_counted, is_certain=not record.doubted))
             if old := meta.before:
                 row = self._build_row(f"object/{self.name}/{old.seq}", name, old.nuid, old)
                 if not row.kept:
@@ -114,19 +117,20 @@ class Bucket(msgspec.Struct):
         return Row(key, name, "not known", nuid, meta, chunks, len(sizes), sum(sizes), 0)
 
 
-def _with_status(row: Row, meta: Meta, unseen: int, *, reported: bool) -> Row:
+def _with_status(row: Row, meta: Meta, *, is_counted: bool, is_certain: bool) -> Row:
     """Return `row` with its status (deleted, link, damaged, whole) set, or unchanged if undecidable.
 
-    A chunk is missing if it was seen to be removed, or if the server's message count rules it out.
+    A chunk is missing if it was seen to be removed, or if it `is_counted`: the server's count then rules
+    out any unseen chunk. Unless it `is_certain`, any chunk may have been removed unseen.
     """
     if meta.deleted or meta.link:
         return row._replace(status="deleted" if meta.deleted else "link")
     if meta.chunks is None:
         return row
-    missing = (meta.chunks if reported and not unseen else len(row.chunks)) - row.kept
+    missing = (meta.chunks if is_counted else len(row.chunks)) - row.kept
     if missing > 0:
         return row._replace(status="damaged", missing=missing)
-    return row._replace(status="whole") if row.kept == meta.chunks else row
+    return row._replace(status="whole") if row.kept == meta.chunks and is_certain else row
 
 
 class Section(NamedTuple):
@@ -147,6 +151,10 @@ class State(ViewState, kw_only=True):
 
     buckets: dict[str, Bucket] = {}
     last: str = ""  # the bucket that was written to last
+
+    def __post_init__(self) -> None:
+        for bucket in self.buckets.values():
+            bucket.ledger = self.ledger
 
     def sections(self) -> list[Section]:
         """Return a Section per bucket, problems first, then the last written; only a few show rows."""

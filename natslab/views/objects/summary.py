@@ -26,10 +26,7 @@ def describe(state: State) -> tuple[str, str]:
     bucket = section.bucket
     sentence, note = _describe_section(section)
     if bucket.unseen:
-        note = (
-            "Some changes were not observed individually, so the server's message count differs from "
-            "this view."
-        )
+        note = "Some changes were not observed individually, so this view may lack objects, or show old ones."
     return shorten(sentence, 850, "t16 w5"), describe_staleness(
         state, [bucket.place], [f"OBJ_{bucket.name}"]
     ) or note
@@ -133,7 +130,7 @@ def format_contents(section: Section) -> str:
     bucket = section.bucket
     objects = pluralize(sum(not meta.deleted for meta in bucket.objects.values()), "object")
     seen, sealed = " observed" if bucket.unseen > 0 else "", ", sealed" if bucket.sealed else ""
-    return f"{objects}{seen}, {pluralize(bucket.messages + bucket.unreported, 'message')}{sealed}"
+    return f"{objects}{seen}, {pluralize(bucket.messages, 'message')}{sealed}"
 
 
 def format_usage(section: Section) -> str:

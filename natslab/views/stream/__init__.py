@@ -11,7 +11,7 @@ For lessons:
     s.first, s.last, s.came    sequences, and how many messages were ever stored
     s.kept, s.slots            [5, 6, 8]; sequence -> Slot(seq, subject, t, size, id, ttl, twice, client)
     s.removed                  {1: "max_msgs", 7: "deleted"}   the newest; "" if the reason is unknown
-    s.reasons                  {"max_msgs": 4, "deleted": 1}   exact counts
+    s.reasons                  {"max_msgs": 4, "deleted": 1}   exact counts; "" for unknown reasons
     s.per_subject              {"orders.eu": 6, "orders.us": 5}
     s.full                     "max_msgs", "max_bytes" or ""
     s.answers["orders.eu"]     .what "stored", "duplicate" or "refused"; .seq, .code, .error, .client

@@ -11,6 +11,7 @@ from natslab.drawing.text import short_name, text_width
 from natslab.views.stream import glyphs
 from natslab.views.stream.plan import GAUGE, MAX_READERS, Belt, Column, count_per_bin, removed_by_seq
 from natslab.views.stream.readers import Hand, Reader
+from natslab.views.stream.reasons import VACANCIES
 from natslab.views.stream.state import Slot, State, Stream
 from natslab.views.stream.summary import (
     describe_removal,
@@ -93,8 +94,12 @@ class Row:
     def draw_ghost(self, column: Column, y: float) -> Mark:
         """Return the fading outline of a removed message, with the reason in its tooltip."""
         gone, key = self.removed.get(column.first), self.key(column.first)
+        reason = self.stream.explain_vacancy(column.first, column.last)
         subject = f", {short_name(gone.subject, 80)}," if gone is not None and gone.subject else ""
-        inferred = " (inferred)" if gone is not None and gone.inferred and gone.why else ""
+        inferred = " (inferred)" if reason.inferred and reason.why else ""
+        title = f"Message {column.first}{subject} was removed: {describe_removal(reason)}{inferred}."
+        if reason.why in VACANCIES:
+            title = VACANCIES[reason.why][1].format(f"sequence {column.first}")
         opacity = glyphs.ghost_opacity(gone.t, self.state.now) if gone is not None else glyphs.FADED_OPACITY
         return Group(
             key=key,
@@ -103,9 +108,8 @@ class Row:
             marks=glyphs.draw_ghost(
                 key, str(column.first), self.belt.box, self.height, opacity, self.is_selected(column.first)
             ),
-            title=f"Message {column.first}{subject} was removed: "
-            f"{describe_removal(self.stream, column.first)}{inferred}.",
-            state={"seq": column.first, "state": "gone", "why": gone.why if gone is not None else ""},
+            title=title,
+            state={"seq": column.first, "state": "gone", "why": reason.why},
             light=self.linked_keys(column.first),
             message=f"{self.stream.name} {column.first}",
         )
@@ -114,19 +118,19 @@ class Row:
         """Return the "×n" mark of consecutive removed messages, spanning the shelves from `y` to `low`."""
         pen, n = Pen(f"gap/{self.stream.name}/{column.first}"), column.last - column.first + 1
         box, height = self.belt.box, self.height
-        reasons = {g.why for g in self.stream.gone if g.seq <= column.last and column.first <= g.last}
-        why = describe_removal(self.stream, column.last) if len(reasons) < 2 else "several reasons"
+        reason = self.stream.explain_vacancy(column.first, column.last)
         x0, y0, span = 0.5 - box / 2, 0.5 - height / 2, low - y
         pen.rect("box", x0, y0, box - 1, span + height - 1, "ghost", 5, opacity=glyphs.FADED_OPACITY)
         pen.label("n", 0, 4, f"×{format_int(n)}", "t11 ink3 middle", max_width=box)
-        title = f"Messages {format_int(column.first)} to {format_int(column.last)} were removed: {why}."
-        return pen.group(title, x=column.x, y=y, state={"messages": n, "state": "gone"})
+        title = f"Messages {column.span} were removed: {describe_removal(reason)}."
+        if reason.why in VACANCIES:
+            title = VACANCIES[reason.why][1].format(f"the sequences {column.span}")
+        return pen.group(title, x=column.x, y=y, state={"sequences": n, "state": "gone"})
 
-    def draw_histogram(self, column: Column, y: float, subjects: set[str] | None, key: str) -> list[Mark]:
+    def draw_histogram(self, column: Column, y: float, subjects: set[str], key: str) -> list[Mark]:
         """Return a list with one histogram mark of a collapsed column's messages over their sequences.
 
-        Its base is at `y`. Only `subjects` are counted, or all if that is None. Return [] if there are no
-        such messages.
+        Its base is at `y`. Only `subjects` are counted. Return [] if there are no such messages.
         """
         counts = count_per_bin(self.stream, column, subjects, HISTOGRAM_BINS)
         peak, step = max([1, *counts]), column.w / HISTOGRAM_BINS
@@ -136,9 +140,8 @@ class Row:
                 height = max(2.0, 24 * n / max(peak, 4))
                 x = column.x - column.w / 2 + i * step
                 pen.rect(f"{i}", x + 0.5, y - height, step - 1, height, "line fill", 1)
-        n, span = sum(counts), f"{format_int(column.first)} to {format_int(column.last)}"
-        title = f"{pluralize(n, 'message')} in the range {span}, not drawn individually."
-        return [pen.group(title, state={"messages": n})] if pen.marks else []
+        title = f"The bars show how the messages are spread over the sequences {column.span}."
+        return [pen.group(title)] if pen.marks else []
 
     # --- consumers ---------------------------------------------------------------------------
 
@@ -222,8 +225,7 @@ class Row:
                 flush_run()
                 continue
             reader, hand = delivery
-            key, done = f"{self.key(c.first)}@{reader.name}", c.kind == "gone" or reader.settled(c.first)
-            status = "acked" if done and hand.state == "out" else hand.state
+            key, status = f"{self.key(c.first)}@{reader.name}", reader.find_state(c.first, c.kind == "slot")
             remaining = 1 - (self.state.now - hand.t) / max(0.001, reader.wait)
             r = min(7.4, self.belt.box / 2 - 2)
             pen.add(
@@ -266,6 +268,10 @@ class Row:
             return f"{client} acked message {seq}."
         if status in ("term", "exhausted"):
             return f"Message {seq} {'was terminated' if status == 'term' else 'reached max_deliver'}."
+        if status == "removed":
+            return f"{client} received message {seq}, which was then removed. natslab has seen no ack for it."
+        if status == "settled":
+            return f"Message {seq} is no longer pending. natslab has not seen how that came about."
         if status in ("nak", "expired"):
             return (
                 f"Message {seq} will be redelivered "

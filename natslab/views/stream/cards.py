@@ -8,6 +8,7 @@ from natslab.drawing.scene import WIDTH, Action, Group, Mark
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row, draw_consumers
+from natslab.views.stream.jobs import Wait, find_wait
 from natslab.views.stream.plan import (
     CARD,
     END,
@@ -16,25 +17,29 @@ from natslab.views.stream.plan import (
     Column,
     choose_columns,
     layout_belt,
-    removed_by_seq,
 )
-from natslab.views.stream.reasons import LONG_REASONS
+from natslab.views.stream.reasons import LONG_REASONS, VACANCIES
 from natslab.views.stream.state import State, Stream
 from natslab.views.stream.summary import (
     MAX_CARDS,
     RETENTION_LABELS,
-    awaits_ack,
     describe_end,
     format_limits,
     format_storage,
-    is_exhausted,
-    is_unwanted,
 )
 
 TOP = 122.5
 GAP = 24.0
 ROWS, SLOT, FOOT = 83.5, 92.5, 57.0  # offsets of the first consumer row and of the slots; footer height
 LEAD = 2
+#: The predicates for one message and for several.
+_WAITS: dict[Wait, tuple[str, str]] = {
+    "pull": ("awaits a pull", "await a pull"),
+    "delivery": ("awaits delivery", "await delivery"),
+    "consumer": ("awaits a consumer", "await a consumer"),
+    "exhausted": ("reached max_deliver", "reached max_deliver"),
+    "passed": ("was skipped", "were skipped"),
+}
 
 
 class Cards:
@@ -100,10 +105,15 @@ class Cards:
         pen.label("name", x + 19.5, y + 29.5, [(name, "t14 w6"), (f"   {kind}", "t14 ink3")])
         pen.label("how", x + 19.5, y + 50.5, self.describe_retention(stream), "t12 ink2", max_width=w - 40)
         if stream.exists:
-            total = f"{format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "empty"
+            total = (
+                f"{format_int(stream.messages)} of {stream.totals[0].format()}" if stream.came else "empty"
+            )
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
         title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
-        details = {"messages": stream.messages, "bytes": stream.bytes if stream.is_size_current else "?"}
+        details = {
+            "messages": stream.messages,
+            "bytes": stream.bytes if stream.record.is_report_current else "?",
+        }
         if not stream.exists:
             return [pen.group(title, state=details)]
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")]
@@ -128,7 +138,7 @@ class Cards:
                 marks.append(row.draw_gap(c, centre, centre))
             else:
                 pen = Pen(f"rest/{stream.name}/{c.first}")
-                span = f"{format_int(c.first)} to {format_int(c.last)}"
+                span = c.span
                 bars = row.draw_histogram(c, centre + 13, {*stream.subjects, ""}, f"{pen.key}/bars")
                 pen.label(
                     "words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", max_width=c.w + 10
@@ -165,17 +175,22 @@ class Cards:
     def captions(self, stream: Stream, columns: list[Column]) -> tuple[str, str]:
         """Return a card's two captions: why its drawn messages were removed, and what the rest await.
 
-        For a limits stream, the second says how many messages are only counted. Either may be "".
+        Either may be "".
         """
         by_reason: dict[str, list[int]] = {}
-        removed = removed_by_seq(stream)
         for c in columns:
-            if c.kind == "gone" and c.first in removed:
-                by_reason.setdefault(removed[c.first].why, []).append(c.first)
+            if c.kind == "gone":
+                by_reason.setdefault(stream.explain_vacancy(c.first, c.last).why, []).append(c.first)
         parts = []
         for why, seqs in by_reason.items():
-            reason = LONG_REASONS.get(why, short_name(why, 20))
-            if why == "acked" and stream.limits.retention == "interest" and len(stream.readers) > 1:
+            reason = VACANCIES[why][0] if why in VACANCIES else LONG_REASONS.get(why, short_name(why, 20))
+            is_for_all = not any(r.filters or r.began >= seqs[0] for r in stream.readers.values())
+            if (
+                why == "acked"
+                and stream.limits.retention == "interest"
+                and len(stream.readers) > 1
+                and is_for_all
+            ):
                 reason = "acked by both" if len(stream.readers) == 2 else "acked by all"
             parts.append(
                 f"{format_ranges(seqs)} {reason if len(seqs) > 1 else reason.replace('their', 'its')}"
@@ -183,24 +198,17 @@ class Cards:
         left = "; ".join(parts)
         right = ""
         if stream.limits.retention == "workqueue":
-            idle = [s for s in stream.slots.values() if not awaits_ack(stream, s)]
-            exhausted = [s.seq for s in idle if is_exhausted(stream, s)]
-            unmatched = [s.seq for s in idle if is_unwanted(stream, s)]
-            due = [s.seq for s in idle if s.seq not in {*exhausted, *unmatched}]
-            clauses = [
-                f"{format_ranges(seqs)} {singular if len(seqs) == 1 else plural}"
-                for seqs, singular, plural in (
-                    (due, "awaits a pull", "await a pull"),
-                    (unmatched, "awaits a consumer", "await a consumer"),
-                    (exhausted, "reached max_deliver", "reached max_deliver"),
-                )
-                if seqs
-            ]
-            right = "; ".join(clauses)
+            waiting: dict[Wait, list[int]] = {}
+            for slot in stream.slots.values():
+                if slot.seq > stream.record.doubted:
+                    waiting.setdefault(find_wait(stream, slot), []).append(slot.seq)
+            right = "; ".join(
+                f"{format_ranges(waiting[wait])} {predicates[len(waiting[wait]) > 1]}"
+                for wait, predicates in _WAITS.items()
+                if wait in waiting
+            )
         elif stream.limits.retention == "interest" and stream.slots and stream.readers:
             right = f"{pluralize(stream.messages, 'message')} not acked by all"
-        elif stream.missing > 0 and stream.by_events:
-            right = f"{pluralize(stream.missing, 'message')} counted only"
         return left, right
 
 

@@ -85,6 +85,8 @@ def draw_ack_state(key: str, state: str, x: float, y: float, remaining: float, r
         ]
     if state in ("term", "exhausted", "refused"):
         return draw_cross(key, x, y)
+    if state in ("removed", "settled"):
+        return [circle(f"{key}/sign", x, y, r, "ghost")]
     if state in ("nak", "expired"):
         d = f"M{x:.2f} {y - r:.2f}L{x + r:.2f} {y + r * 0.8:.2f}H{x - r:.2f}Z"
         return [path(f"{key}/sign", d, "retry fill" + (" inferred" if state == "expired" else ""))]

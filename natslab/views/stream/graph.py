@@ -11,7 +11,7 @@ def dot(state: State) -> str:
     graph = Graph("stream")
     for s in (s for s in state.shown if s.exists):
         name = f"stream/{s.name}"
-        graph.node(name, s.name, f"{s.messages} of {s.came}", shape="cylinder")
+        graph.node(name, s.name, f"{s.messages} of {s.totals[0].format()}", shape="cylinder")
         for subject in s.limits.subjects:
             graph.node(f"subject/{subject}", subject, shape="plaintext")
             graph.edge(f"subject/{subject}", name)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, format_int, pluralize, quoted
+from natslab._util.text import command, format_int, quoted
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import RECENTLY, WIDTH, Action, Flight, Mark
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.views._counts import Count
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row, draw_consumers, place_reasons
 from natslab.views.stream.plan import (
@@ -20,10 +21,11 @@ from natslab.views.stream.plan import (
     assign_shelves,
     layout_belt,
 )
-from natslab.views.stream.reasons import SHORT_REASONS, displaced_by
-from natslab.views.stream.state import DEFAULT_WINDOW, Answer, Gone, Slot, State, Stream
+from natslab.views.stream.reasons import SHORT_REASONS, VACANCIES
+from natslab.views.stream.state import DEFAULT_WINDOW, Answer, Slot, State, Stream
 from natslab.views.stream.summary import (
     RETENTION_LABELS,
+    describe_other_subjects,
     describe_removal,
     format_bytes,
     format_duration,
@@ -55,10 +57,11 @@ class Large:
             self.blades += [("max_bytes", format_bytes(limits.bytes))] if limits.bytes else []
         self.gated = limits.discard == "new" and bool(limits.msgs or limits.bytes or limits.per_subject)
         # Subjects are untrusted text of any length; their labels take the width they need from the columns.
-        names = [*self.named, f"{len(self.rest)} more"]
-        max_count = max([0, *stream.subjects.values()])
+        self.rest_name, self.rest_count = describe_other_subjects(stream, self.named, self.rest)
+        names = [*self.named, self.rest_name]
+        max_count = Count(max([self.rest_count, *stream.subjects.values()]), "" not in self.rest)
         needed = max([text_width(fit(s, self.at.name, "mono t12"), "mono t12") for s in names])
-        needed = max(needed, text_width(pluralize(max_count, "message"), "t11"))
+        needed = max(needed, text_width(max_count.format("message"), "t11"))
         self.x0 = max(120.0, min(LABEL + self.at.name + 4, LABEL + needed + 14))
         if limits.per_subject and limits.per_subject <= 10:
             size = text_width(f"{limits.per_subject} of {limits.per_subject}", "t11 w6")
@@ -126,7 +129,10 @@ class Large:
         return pen.group(
             title,
             actions=actions,
-            state={"messages": stream.messages, "bytes": stream.bytes if stream.is_size_current else "?"},
+            state={
+                "messages": stream.messages,
+                "bytes": stream.bytes if stream.record.is_report_current else "?",
+            },
         )
 
     def discard_runs(self) -> list[tuple[str, str]]:
@@ -164,18 +170,15 @@ class Large:
             is_named = subject in self.named
             y = self.shelf_y(subject) if is_named else SHELF + self.at.step * len(self.named)
             key = f"shelf/{stream.name}/{subject}" if is_named else f"shelf/{stream.name}"
-            n = (
-                stream.subjects.get(subject, 0)
-                if is_named
-                else sum(stream.subjects.get(s, 0) for s in self.rest)
-            )
-            caption = subject if is_named else f"×{len(self.rest)} more"
+            count = stream.count_subject(subject) if is_named else Count(self.rest_count)
+            n, caption = count.n, subject if is_named else "×" * ("" not in self.rest) + self.rest_name
             classes = "mono t12" if is_named else "t12 ink2"
             pen = Pen(key)
             pen.label("name", LABEL, y - 1, caption, classes, max_width=max_width)
             pen.path("board", f"M{self.x0 - 4:.2f} {y + 17.5:g}H{right:g}", "edge line")
-            if is_named and stream.count_subject(subject) is None:
-                pen.label("size", LABEL, y + 15, "count unknown", "t11 ink2")
+            size = count.format("message") if n or count.is_exact else "count unknown"
+            if not count.is_exact:
+                pen.label("size", LABEL, y + 15, size, "t11 ink2")
             elif limit and is_named:
                 text = f"{format_int(n)} of {format_int(limit)}"
                 pen.label("size", LABEL, y + 15, text, "t11 num " + ("w6" if n >= limit else "ink2"))
@@ -185,12 +188,12 @@ class Large:
                 elif self.x0 - 12 - x > 16:
                     pen.add(*glyphs.draw_gauge(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / limit))
             else:
-                pen.label("size", LABEL, y + 15, pluralize(n, "message"), "t11 num ink2")
-            title = f"{short_name(subject, 80) if is_named else caption}: {pluralize(n, 'message')}"
+                pen.label("size", LABEL, y + 15, size, "t11 num ink2")
+            title = f"{short_name(subject, 80) if is_named else caption}: {size}"
             title += f"; the limit per subject is {format_int(limit)}." if limit and is_named else "."
             line = command("js stream purge", stream.name, flags=f"--subject {quoted(subject)} -f")
             actions = [Action(line, f"Purge {short_name(subject, 24)}")] if is_named and subject else []
-            marks.append(pen.group(title, state={"messages": n}, actions=actions))
+            marks.append(pen.group(title, state={"messages": n if count.is_exact else "?"}, actions=actions))
         return marks
 
     def draw_messages(self) -> list[Mark]:
@@ -222,15 +225,16 @@ class Large:
                 y = self.shelf_y(gone.subject if gone is not None else "")
                 marks.append(row.draw_ghost(c, y))
                 taken.append((c.x - c.w / 2, c.x + c.w / 2, y))
-                text = self.format_reason(c, gone)
+                text = self.format_reason(c)
                 on_shelf = ghosts.setdefault(y, [])
                 if on_shelf and on_shelf[-1][2] == text:
                     on_shelf.pop()  # label only the last of a run with the same reason
                 on_shelf.append((c, y, text))
             elif c.kind == "gap":
                 # A gap with several subjects spans all shelves.
-                names = {row.removed[s].subject for s in range(c.first, c.last + 1) if s in row.removed}
-                spans = [self.shelf_y(names.pop())] if len(names) == 1 else rows or [SHELF]
+                names = [gone.subject for seq, gone in row.removed.items() if c.first <= seq <= c.last]
+                is_uniform = len(names) > c.last - c.first and len(set(names)) == 1
+                spans = [self.shelf_y(names[0])] if is_uniform else rows or [SHELF]
                 marks.append(row.draw_gap(c, spans[0], spans[-1]))
                 band = [(c.x - c.w / 2, c.x + c.w / 2, y) for y in spans]
                 taken += band
@@ -238,6 +242,8 @@ class Large:
             else:
                 marks += self.draw_collapsed(c)
                 taken += [(c.x - c.w / 2, c.x + c.w / 2, y) for y in rows]
+                half = text_width(f"{c.span} not shown", "t11") / 2
+                signs.append((c.x - half, c.x + half, SHELF))
         due = next_to_expire(stream)
         if due is not None and (falling := self.draw_countdown(due, taken, signs)) is not None:
             marks.append(falling)
@@ -245,31 +251,26 @@ class Large:
         marks += place_reasons(row, flat, taken, signs, _reason_style)
         return marks
 
-    def format_reason(self, column: Column, gone: Gone | None) -> str:
-        """Return the short reason shown beside a removed message; "" if unknown or evident from a blade.
-
-        A guessed reason starts with "≈".
-        """
-        if gone is None or (
-            gone.why in {name for name, _ in self.blades} and column.first < self.stream.first
-        ):
+    def format_reason(self, column: Column) -> str:
+        """Return the short reason shown beside a removed message; "" if unknown or evident from a blade."""
+        gone = self.stream.explain_vacancy(column.first, column.last)
+        if gone.why in {name for name, _ in self.blades} and column.first < self.stream.first:
             return ""
-        successor = displaced_by(self.stream, gone)
-        text = (
-            f"{column.first} replaced by {successor}"
-            if successor
-            else SHORT_REASONS.get(gone.why, short_name(gone.why, 14))
-        )
-        return f"≈ {text}" if gone.guessed and text else text
+        if gone.successor:
+            return f"{column.first} replaced by {gone.successor}"
+        if gone.why in VACANCIES:
+            return VACANCIES[gone.why][0]
+        return SHORT_REASONS.get(gone.why, short_name(gone.why, 14))
 
     def draw_collapsed(self, column: Column) -> list[Mark]:
         """Return the marks of a collapsed column: a "not drawn" label, and a histogram on each shelf."""
-        pen, hidden = Pen(f"rest/{self.stream.name}/{column.first}"), self.count_collapsed(column)
-        text = f"{format_int(column.first)} to {format_int(column.last)} not shown"
+        pen, record = Pen(f"rest/{self.stream.name}/{column.first}"), self.stream.record
+        hidden = Count(
+            max(0, record.within(column.first, column.last) - record.unlocated), not record.unlocated
+        )
+        text = f"{column.span} not shown"
         pen.label("words", column.x, 160, text, "t11 ink3 middle")
-        marks: list[Mark] = [
-            pen.group(f"{text}: {pluralize(hidden, 'message')}.", state={"messages": hidden})
-        ]
+        marks: list[Mark] = [pen.group(f"{text}: {hidden.format('message')}." if hidden.n else f"{text}.")]
         for subject in self.named:
             y = self.shelf_y(subject) + 17.5
             marks += self.row.draw_histogram(column, y, {subject}, f"{pen.key}/{subject}")
@@ -277,12 +278,6 @@ class Large:
             y = SHELF + self.at.step * len(self.named) + 17.5
             marks += self.row.draw_histogram(column, y, set(self.rest), f"{pen.key}/")
         return marks
-
-    def count_collapsed(self, column: Column) -> int:
-        """Return the number of stored messages that a collapsed column stands for."""
-        stream = self.stream
-        tracked = sum(column.first <= s <= column.last for s in stream.slots)
-        return tracked + sum(r.count for r in stream.ranges if column.first <= r.first <= column.last)
 
     def draw_countdown(
         self, slot: Slot, taken: list[tuple[float, float, float]], signs: list[tuple[float, float, float]]
@@ -330,7 +325,7 @@ class Large:
         if self.gated:
             marks.add(self.draw_gate())
         if stream.messages:
-            first, last = format_int(stream.first), format_int(stream.last)
+            first, last = format_int(stream.first), format_int(stream.record.last)
             size = text_width(f"first {first}", "t12 w6")
             x = min(belt.left, self.at.right - size)
             marks.label(f"first/{stream.name}", x, y, [("first ", "t12 ink2"), (first, "t12 num w6")])
@@ -339,7 +334,7 @@ class Large:
             if stream.first != stream.last and end <= self.at.right + 13:
                 marks.label(f"last/{stream.name}", end, y, [("last ", "t12 ink2 end"), (last, "t12 num w6")])
         elif stream.came:
-            following = format_int(stream.last + 1)
+            following = format_int(stream.record.last + 1)
             if belt.left + text_width(f"next {following}", "t12 w6") < self.at.right:
                 runs = [("next ", "t12 ink2"), (following, "t12 num w6")]
                 marks.label(f"last/{stream.name}", belt.left, y, runs)
@@ -423,13 +418,13 @@ class Large:
 
     def describe_stored(self, answer: Answer) -> str:
         """Return a remark on a stored message: what it displaced, why it is gone, who sent it, or ""."""
-        displaced = [g.seq for g in self.stream.gone[-20:] if displaced_by(self.stream, g) == answer.seq]
+        displaced = [g.seq for g in self.stream.gone[-20:] if g.successor == answer.seq]
         if displaced:
             return f"replaced {format_int(displaced[-1])}"
-        if answer.seq not in self.stream.slots:
-            fate = describe_removal(self.stream, answer.seq)
-            text = fate if fate in ("deleted", "purged") else f"removed: {fate}"
-            return "removed" if fate == "reason unknown" or text_width(text, "t12") > GAUGE - 26 else text
+        if not self.stream.record.holds(answer.seq):
+            gone = self.stream.explain_vacancy(answer.seq, answer.seq)
+            text = gone.why if gone.why in ("deleted", "purged") else f"removed: {describe_removal(gone)}"
+            return text if gone.why in SHORT_REASONS and text_width(text, "t12") <= GAUGE - 26 else "removed"
         return f"from {short_name(answer.client)}" if answer.client else ""
 
     # --- gauges ------------------------------------------------------------------------------
@@ -494,7 +489,7 @@ class Large:
                     "bytes",
                     size,
                     f" of {' '.join(max_bytes)}",
-                    stream.bytes / limits.bytes if stream.is_size_current else -1,
+                    stream.bytes / limits.bytes if stream.record.is_report_current else -1,
                     "max-bytes",
                 )
             )
@@ -523,10 +518,10 @@ class Large:
             line = f"To change it: {command('%js stream edit', stream.name, flags=f'--{flag} …')}"
             marks.append(pen.group(f"{name}: {limit}. {line}", state={name: value}))
             y += 30 if share >= 0 else 20
-        if stream.differs and self.state.now > max(stream.reported, stream.changed) + 1:
+        if stream.differs and self.state.now > stream.settled_at:
             pen, x = Pen(f"differs/{stream.name}"), self.at.notes
             pen.path("sign", f"M{x + 5:g} {y - 9:g}L{x + 10:g} {y:g}H{x:g}Z", "dead edge none", 1.5)
-            pen.label("words", x + 16, y, f"this view counts {format_int(stream.counted)}", "t12 ink2")
+            pen.label("words", x + 16, y, f"this view counts {format_int(n - stream.differs)}", "t12 ink2")
             marks.append(
                 pen.group(
                     "The server's message count differs from the number of messages that this view observed."

@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
+from msgspec.structs import replace
+
 from natslab._util.text import command, pluralize
 from natslab.drawing.scene import Action, Legend, Scene, walk
+from natslab.tape.event import SKIPPED
 from natslab.tape.subject import example
 from natslab.views._contract import Table, blank_scene
 from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large
 from natslab.views.stream.plan import Column
+from natslab.views.stream.rows import make_table, table_rows
 from natslab.views.stream.simple import draw_simple
 from natslab.views.stream.state import State, Stream
-from natslab.views.stream.summary import MAX_CARDS, describe, make_table, table_rows, timed_headline
+from natslab.views.stream.summary import MAX_CARDS, describe, timed_headline
 
 TITLE = "Stream"
 SIMPLE = WIDE_SIMPLE = True
 SOURCES = "from stream state and PubAcks"
+_DELIVERY_LEGEND = {
+    "out": Legend("flight fill", "half", "ack pending"),
+    "acked": Legend("done fill", "tick", "acked"),
+    "term": Legend("dead fill", "cross", "terminated"),
+    "exhausted": Legend("dead fill", "cross", "reached max_deliver"),
+    "tab": Legend("line fill", "square", "not yet acked"),
+}
 
 
 def draw(state: State) -> Scene:
@@ -24,7 +37,7 @@ def draw(state: State) -> Scene:
     scene.width, scene.controls = state.width, _controls(state)
     shown = state.shown
     # Only the detailed level can show that the server counts other messages than this view.
-    if not state.detail and not any(s.missing and state.now > max(s.reported, s.changed) + 1 for s in shown):
+    if not state.detail and not any(s.differs and state.now > s.settled_at for s in shown):
         draw_simple(state, scene)
         return scene
     if not shown:
@@ -98,7 +111,10 @@ def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
         else []
     )
     if any(c.kind == "gone" for drawn in columns.values() for c in drawn):
-        entries.append(Legend("ghost", "square", "removed", sum(s.came - s.messages for s in shown)))
+        if all(s.record.is_complete and SKIPPED not in s.record.drops for s in shown):
+            entries.append(Legend("ghost", "square", "removed", sum(s.record.removed for s in shown)))
+        else:
+            entries.append(Legend("ghost", "square", "no message"))
     entries += _delivery_legend(shown, columns)
     refused = sum(s.refused for s in shown)
     if refused:
@@ -111,30 +127,25 @@ def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
 
 def _delivery_legend(shown: list[Stream], columns: dict[str, list[Column]]) -> list[Legend]:
     """Return the legend entries for the drawn work queue ack icons and interest tabs."""
-    entries: list[Legend] = []
-    waiting = acked = exhausted = tabs = 0
+    drawn: Counter[str] = Counter()
     for stream in shown:
         seqs = {c.first for c in columns.get(stream.name, []) if c.kind in ("slot", "gone")}
         for reader in stream.readers.values():
             if stream.limits.retention == "workqueue":
-                for seq in seqs:
-                    if hand := reader.hands.get(seq):
-                        done = hand.state == "acked" or seq not in stream.slots
-                        acked, waiting = acked + done, waiting + (not done and hand.state == "out")
-                        exhausted += not done and hand.state == "exhausted"
-            elif stream.limits.retention == "interest":
-                tabs += sum(
-                    seq in stream.slots
-                    and reader.wants(stream.slots[seq].subject)
-                    and not reader.settled(seq)
-                    for seq in seqs
+                drawn.update(
+                    reader.find_state(seq, seq in stream.slots) for seq in seqs & reader.hands.keys()
                 )
-    if waiting:
-        entries.append(Legend("flight fill", "half", "ack pending", waiting))
-    if acked:
-        entries.append(Legend("done fill", "tick", "acked", acked))
-    if exhausted:
-        entries.append(Legend("dead fill", "cross", "reached max_deliver", exhausted))
-    if tabs:
-        entries.append(Legend("line fill", "square", "not yet acked", tabs))
-    return entries
+            elif stream.limits.retention == "interest":
+                slots = (stream.slots[seq] for seq in seqs & stream.slots.keys())
+                drawn["tab"] += sum(reader.wants(s.subject) and not reader.settled(s.seq) for s in slots)
+    # These count only the drawn messages, which would read as totals if there are others.
+    are_all_drawn = all(
+        sum(c.kind in ("slot", "gone") for c in columns.get(s.name, [])) > s.last - s.record.start
+        for s in shown
+        if s.limits.retention != "limits"
+    )
+    return [
+        replace(entry, count=drawn[key]) if are_all_drawn else entry
+        for key, entry in _DELIVERY_LEGEND.items()
+        if drawn[key]
+    ]

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import bisect
+import math
+from itertools import pairwise
 from typing import Literal, NamedTuple
 
+from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW
 from natslab.drawing.text import text_width
 from natslab.views.stream.state import Gone, Stream
@@ -51,6 +54,11 @@ class Column(NamedTuple):
     x: float = 0.0  # its centre
     w: float = 0.0
 
+    @property
+    def span(self) -> str:
+        """Its sequences as text, such as "4 to 9" or "4"."""
+        return " to ".join(dict.fromkeys(map(format_int, (self.first, self.last))))
+
 
 class Belt(NamedTuple):
     """The laid-out columns of one stream, with their `pitch` and message `box` width."""
@@ -86,66 +94,64 @@ def choose_columns(stream: Stream, max_columns: int, lead: int = LEAD) -> list[C
     The oldest few and the newest messages get their own columns, after up to `lead` removed ones (all of them
     if everything fits). An empty stream gets only columns of removed messages.
     """
-    kept = list(stream.slots)
-    start = stream.limits.first
-    head: list[Column] = []
-    if stream.ranges:
-        a, b = min([stream.ranges[0].first, *kept[:1]]), max(r.last for r in stream.ranges)
-        kept = [s for s in kept if s > b]
-        head = [Column("rest", a, b)]
-    oldest = head[0].first if head else kept[0] if kept else stream.last_seq + 1
-    before = oldest - start if stream.came <= max_columns else max(0, min(lead, oldest - start))
-    runs = _find_gaps(kept, stream.last_seq) if kept or head else []
-    if not kept and not head:
-        before = min(max_columns, oldest - start)
-        # Nothing is stored, so show only removed messages.
-        return [Column("gone", s, s) for s in range(oldest - before, oldest)]
-    budget = max_columns - before - (int(COLLAPSED_UNITS + 1) if head else 0)
-    if len(kept) + len(runs) > budget:
-        leading = [] if head else kept[:3]
-        cost = len(leading) + (0 if head else int(COLLAPSED_UNITS + 1))
-        keep = max(1, budget - cost)
-        newest = kept[len(leading) :][-keep:]
-        while len(newest) > 1 and len(newest) + len(_find_gaps(newest, stream.last_seq)) > keep:
-            newest = newest[1:]
-        hidden = [s for s in kept if s not in leading and s < newest[0]]
-        if hidden or head:
-            a = head[0].first if head else hidden[0]
-            b = max(hidden[-1] if hidden else 0, head[0].last if head else 0)
-            head = [*_build_columns(leading, leading[-1] if leading else 0, 0), Column("rest", a, b)]
-            kept = newest
-        runs = _find_gaps(kept, stream.last_seq)
-    spare = max(0, budget - len(kept) - len(runs))
-    body = _build_columns(kept, stream.last_seq, spare)
-    return [Column("gone", s, s) for s in range(oldest - before, oldest)] + head + body
+    record, last = stream.record, stream.last
+    oldest = stream.first if stream.messages else last + 1
+    span = oldest - record.start
+    if not stream.messages:
+        return [Column("gone", s, s) for s in range(oldest - min(max_columns, span), oldest)]
+    before = span if last - record.start < max_columns else min(lead, span)
+    budget = max_columns - before
+    seqs = list(stream.slots)
+    kept = seqs[bisect.bisect(seqs, record.doubted) :]  # any of the earlier ones may be gone
+    leading = kept[:3] if kept[:1] == [oldest] else []
+    columns = _build_columns(stream, oldest, kept if len(kept) <= budget else leading + kept[3:][-budget:])
+    while len(columns) > 1 and _measure(columns) > budget:
+        drawn = [c.first for c in columns if c.kind == "slot"]
+        if len(drawn) <= 1:
+            break
+        del drawn[len(leading) if len(drawn) > len(leading) + 1 else len(drawn) - 2]
+        columns = _build_columns(stream, oldest, drawn)
+    columns = _expand_gaps(columns, max(0, budget - _measure(columns)), last)
+    return [Column("gone", s, s) for s in range(oldest - before, oldest)] + columns
 
 
-def _find_gaps(kept: list[int], last: int) -> list[tuple[int, int]]:
-    """Return the (first, last) ranges missing from the sorted `kept` sequences, up to `last`."""
-    ends = [*kept[1:], last + 1]
-    return [(a + 1, b - 1) for a, b in zip(kept, ends, strict=True) if b - a > 1] if kept else []
+def _measure(columns: list[Column]) -> int:
+    """Return the width of columns, in ordinary ones."""
+    return sum(int(COLLAPSED_UNITS + 1) if c.kind == "rest" else 1 for c in columns)
 
 
-def _build_columns(kept: list[int], last: int, spare: int) -> list[Column]:
-    """Return sorted columns for the `kept` sequences and the gaps among them, up to sequence `last`.
+def _build_columns(stream: Stream, first: int, drawn: list[int]) -> list[Column]:
+    """Return a column for each sequence in `drawn`, and for each run of others from `first` to the last."""
+    columns, record = [], stream.record
+    for seq in [*drawn, stream.last + 1]:
+        if first < seq:
+            columns.append(Column("rest" if record.within(first, seq - 1) else "gap", first, seq - 1))
+        columns.append(Column("slot", seq, seq))
+        first = seq + 1
+    # Only one column is collapsed, so it also takes in what lies between two such runs.
+    if collapsed := [i for i, column in enumerate(columns) if column.kind == "rest"]:
+        a, b = collapsed[0], collapsed[-1]
+        columns[a : b + 1] = [Column("rest", columns[a].first, columns[b].last)]
+    return columns[:-1]
 
-    Gaps are expanded to one column per message, newest first, using at most `spare` extra columns.
-    """
-    columns: list[Column] = [Column("slot", s, s) for s in kept]
-    for a, b in reversed(_find_gaps(kept, last)):
-        single = min(b - a, spare) if b == last else b - a if b - a <= spare else 0
-        spare -= single
-        if single == b - a:
-            columns += [Column("gone", s, s) for s in range(a, b + 1)]
-        else:
-            cut = b - single
-            columns += [Column("gap", a, cut), *(Column("gone", s, s) for s in range(cut + 1, b + 1))]
-    return sorted(columns, key=lambda c: c.first)
+
+def _expand_gaps(columns: list[Column], spare: int, last: int) -> list[Column]:
+    """Return the columns with gaps expanded to one per sequence, newest first, using `spare` more at most."""
+    expanded: list[Column] = []
+    for column in reversed(columns):
+        kind, a, b = column[:3]
+        if kind == "gap":
+            single = min(b - a, spare) if b == last else b - a if b - a <= spare else 0
+            spare -= single
+            expanded += [Column("gone", s, s) for s in range(b, b - single, -1)]
+            column = Column("gone" if single == b - a else "gap", a, b - single)
+        expanded.append(column)
+    return expanded[::-1]
 
 
 def layout_belt(stream: Stream, x0: float, right: float, blades: int, lead: int = LEAD) -> Belt:
     """Return the stream's columns placed between `x0` and `right`, with space for `blades` limit markers."""
-    seq_width = text_width(str(max(1, stream.last_seq)), "t11 num")
+    seq_width = text_width(str(max(1, stream.last)), "t11 num")
     available = right - x0 - BLADE * blades
     max_columns = max(4, min(MAX_COLUMNS, int(available / max(22.0, seq_width + 4.4))))
     columns = choose_columns(stream, max_columns, lead)
@@ -153,7 +159,7 @@ def layout_belt(stream: Stream, x0: float, right: float, blades: int, lead: int 
     pitch = min(max(PITCH, seq_width + 8), available / units)
     box = min(max(BOX if pitch > 32 else 22.0, seq_width + 5), pitch - (4.25 if pitch > TIGHT - 0.5 else 2.4))
     oldest = next((c for c in columns if c.kind != "gone"), None)
-    first = oldest.first if oldest else stream.last_seq + 1
+    first = oldest.first if oldest else stream.last + 1
     placed: list[Column] = []
     edges: list[float] = []
     x, left = x0, 0.0
@@ -174,30 +180,34 @@ def layout_belt(stream: Stream, x0: float, right: float, blades: int, lead: int 
 def assign_shelves(stream: Stream) -> tuple[list[str], list[str]]:
     """Return the subjects with their own shelf, in order of appearance, and those that share the last one.
 
-    With more than MAX_SHELVES subjects, those with the most messages get their own; otherwise all do.
+    With more than MAX_SHELVES subjects, those with the most messages get their own; otherwise all do. The
+    messages of unknown subjects are on the last one, as the subject "".
     """
-    subjects = stream.shelves()
-    if len(subjects) <= MAX_SHELVES:
-        return subjects, []
-    last_publish = {a.subject: a.t for a in stream.answers.values()}
-    rank = sorted(subjects, key=lambda s: (-stream.subjects.get(s, 0), -last_publish.get(s, 0.0)))
+    subjects, unknown = stream.shelves(), [""] * ("" in stream.subjects)
+    if len(subjects) + len(unknown) <= MAX_SHELVES:
+        return subjects, unknown
+    last_publish, counts = {a.subject: a.t for a in stream.answers.values()}, stream.subjects
+    rank = sorted(subjects, key=lambda s: (-counts.get(s, 0), -last_publish.get(s, 0.0)))
     top = set(rank[: MAX_SHELVES - 1])
-    return [s for s in subjects if s in top], [s for s in subjects if s not in top]
+    return [s for s in subjects if s in top], [s for s in subjects if s not in top] + unknown
 
 
-def count_per_bin(stream: Stream, column: Column, subjects: set[str] | None, bins: int) -> list[int]:
+def count_per_bin(stream: Stream, column: Column, subjects: set[str], bins: int) -> list[int]:
     """Return the message counts of a collapsed column in `bins` equal ranges of its sequences.
 
-    Only `subjects` are counted, or all if that is None. A Range's messages are spread evenly over it.
+    Only `subjects` are counted. A Range's messages are spread evenly over it.
     """
     counts = [0.0] * bins
     span = column.last - column.first + 1
+    if subjects.issuperset(stream.subjects):
+        edges = [column.first + math.ceil(span * i / bins) for i in range(bins + 1)]
+        return [stream.record.within(a, b - 1) for a, b in pairwise(edges)]
     seqs = list(stream.slots)
     for seq in seqs[bisect.bisect_left(seqs, column.first) : bisect.bisect_right(seqs, column.last)]:
-        if subjects is None or stream.slots[seq].subject in subjects:
+        if stream.slots[seq].subject in subjects:
             counts[(seq - column.first) * bins // span] += 1
     for block in stream.ranges:
-        n = sum(v for s, v in block.subjects.items() if subjects is None or s in subjects)
+        n = sum(v for s, v in block.subjects.items() if s in subjects)
         length = block.last - block.first + 1
         for i in range(bins):
             a, b = column.first + span * i / bins, column.first + span * (i + 1) / bins

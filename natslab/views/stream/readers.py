@@ -7,14 +7,14 @@ import msgspec
 from natslab._util.subjects import matches
 from natslab.tape.ledger.records import Cell, Consumer, Ledger
 
-_HAND_STATES = {"flight": "out", "terminated": "term", "removed": "term"}
+_HAND_STATES = {"flight": "out", "terminated": "term"}
 
 
 class Hand(msgspec.Struct, omit_defaults=True, array_like=True):
     """A delivery of a message to a consumer's client, and its ack state."""
 
     client: str
-    state: str  # out | acked | nak | term | expired | exhausted
+    state: str  # out | acked | nak | term | expired | exhausted | removed
     t: float  # when it was delivered, or its ack wait was restarted
     attempt: int = 1
     held: bool = False  # the lab holds it, so that a command can ack it
@@ -42,10 +42,15 @@ class Reader(msgspec.Struct, omit_defaults=True):
         """Return whether `subject` matches the consumer's filters; True if it has none."""
         return not self.filters or any(matches(f, subject) for f in self.filters)
 
+    def find_state(self, seq: int, is_stored: bool) -> str:
+        """Return the state of a message in `hands`. None is pending once it has left the stream."""
+        state = self.hands[seq].state
+        return "removed" if not is_stored and state in ("out", "nak", "expired") else state
+
     def settled(self, seq: int) -> bool:
         """Return whether the consumer is known to be done with a message; False if it is exhausted."""
         if hand := self.hands.get(seq):
-            return hand.state in ("acked", "term")
+            return hand.state not in ("out", "nak", "expired", "exhausted")
         return seq <= (self.delivered if self.ack == "none" else max(self.floor, self.settled_to))
 
 

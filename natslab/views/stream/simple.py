@@ -14,19 +14,17 @@ from natslab.views._dots import choose_font, draw_face, draw_timer
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row
 from natslab.views.stream.consumer_rows import draw_consumers
+from natslab.views.stream.jobs import find_wait
 from natslab.views.stream.plan import COLLAPSED_UNITS, Belt, Column, choose_columns
-from natslab.views.stream.reasons import LIMITS, SHORT_REASONS
+from natslab.views.stream.reasons import LIMITS, SHORT_REASONS, VACANCIES
 from natslab.views.stream.state import Slot, State, Stream
 from natslab.views.stream.summary import (
-    awaits_ack,
     describe_end,
     describe_stream,
     format_bytes,
     format_duration,
     format_limits,
     format_storage,
-    is_exhausted,
-    is_unwanted,
     latest_incidents,
     refusal_reason,
 )
@@ -38,6 +36,7 @@ MAX_HEIGHT = 500
 LEAD = 2  # removed messages still drawn on the left
 #: (height of a message, whether subjects get a row each); the first that fits is used
 _LAYOUTS = ((56, True), (42, True), (30, True), (34, False))
+_DEAD_ENDS = {"exhausted": "reached\nmax_deliver", "consumer": "no\nconsumer", "passed": "skipped"}
 
 
 def draw_simple(state: State, scene: Scene) -> None:
@@ -47,7 +46,7 @@ def draw_simple(state: State, scene: Scene) -> None:
         name = f" {short_name(state.of[0], 30)}" if state.of else ""
         scene.sentence = [(f"There is no stream{name} yet.", "")]
         scene.note = [("Once it is created, the messages that it stores will appear here.", "")]
-    elif len(shown) == 1 and shown[0].exists and len(shown[0].gap_reasons()) > 1:
+    elif len(shown) == 1 and shown[0].exists and len(shown[0].reasons) > 1:
         scene.sentence = [(describe_stream(shown[0], has_two_lines=True), "")]
     for height, by_subject in _LAYOUTS if len(shown) == 1 else _LAYOUTS[-1:]:
         pen, y, scene.flights = Pen(), TOPS[state.width], []
@@ -67,7 +66,7 @@ def draw_simple(state: State, scene: Scene) -> None:
 
 def describe_rule(stream: Stream) -> str:
     """Return the rule that applies: the limit that is reached or last acted, or else the retention policy."""
-    if stream.reported < 0:
+    if not stream.is_reported:
         return "its limits have not been reported yet"
     limits = stream.limits
     discard = "new messages are rejected" if limits.discard == "new" else "the oldest message is removed"
@@ -99,10 +98,9 @@ def _describe_wait(state: State, stream: Stream, slot: Slot) -> str:
         if slot.marker or slot.ttl > 0:
             return "marker" if slot.marker else f"TTL\n{format_duration(slot.ttl)}"
         return "ring:\nits age" if stream.expires(slot) else ""
-    if is_exhausted(stream, slot):
-        return "reached\nmax_deliver"
-    if is_unwanted(stream, slot):
-        return "no\nconsumer"
+    wait = find_wait(stream, slot)
+    if wait in _DEAD_ENDS:
+        return _DEAD_ENDS[wait]
     names = [r.name for r in stream.readers.values() if r.wants(slot.subject) and not r.settled(slot.seq)]
     if not names:
         return "done"
@@ -111,7 +109,7 @@ def _describe_wait(state: State, stream: Stream, slot: Slot) -> str:
         status = consumer and find_status(state, consumer, slot.seq, is_abandoned(state, consumer, slot.seq))
         if status and status.words == "due again":
             return "due\nagain"
-        return "ack\npending" if awaits_ack(stream, slot) else "pending"
+        return "ack\npending" if wait == "ack" else "pending" if wait else ""
     return f"kept for\n{short_name(names[0], 12) if len(names) == 1 else f'{len(names)} consumers'}"
 
 
@@ -144,7 +142,8 @@ class _Strip:
     def subject(self, column: Column) -> str:
         """Return the subject of a column's messages, or "" if it is unknown or they may have several."""
         if column.first != column.last:
-            return next(iter(self.stream.subjects)) if len(self.stream.subjects) == 1 else ""
+            subjects = self.stream.shelves() + [""] * ("" in self.stream.subjects)
+            return subjects[0] if len(subjects) == 1 else ""
         message = self.stream.slots.get(column.first) or self.row.removed.get(column.first)
         return message.subject if message else ""
 
@@ -186,7 +185,7 @@ class _Strip:
         stream, pen = self.stream, Pen(f"stream/{self.stream.name}")
         counts = f"{format_int(stream.messages)} stored"
         if stream.came > stream.messages:
-            counts += f" · {format_int(stream.came - stream.messages)} removed"
+            counts += f" · {stream.totals[1].format()} removed"
         name = fit(stream.name, self.right - LEFT - 64 - text_width(counts, "t12"), "t13 w6")
         pen.label("name", LEFT, y, [("stream ", "t13 ink2"), (name, "t13 w6")])
         pen.label("total", self.right, y, counts, "t12 ink2 num end")
@@ -202,11 +201,10 @@ class _Strip:
             return ""
         if column.kind == "slot":
             return _describe_wait(self.state, self.stream, self.stream.slots[column.first])
-        records = [g for g in self.stream.gone if g.seq <= column.last and column.first <= g.last]
-        why = records[0].why if len({g.why for g in records}) == 1 else ""
+        why = self.stream.explain_vacancy(column.first, column.last).why
         if why not in SHORT_REASONS:
-            return "removed"
-        reason = "≈ " * any(g.guessed for g in records) + SHORT_REASONS[why]
+            return VACANCIES[why][0] if why in VACANCIES else "removed"
+        reason = SHORT_REASONS[why]
         if why in ("deleted", "purged", "lost"):
             return reason
         return f"removed{' by' if why in LIMITS else ':'}\n{reason}"
@@ -223,7 +221,7 @@ class _Strip:
         elif column.kind == "gap":
             mark, text, font = self.row.draw_gap(column, y, y), "…", "t12"
         else:
-            text, font = f"{column.first} … {column.last}", "t12"
+            text, font = f"{column.first} … {column.last}" if column.first < column.last else text, "t12"
             title = f"Messages {column.first} to {column.last} are not drawn individually."
             mark = Pen(f"rest/{self.stream.name}/{column.first}").group(title, x=column.x, y=y)
         assert isinstance(mark, Group)

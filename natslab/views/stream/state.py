@@ -1,28 +1,30 @@
-"""The state of the stream view: the messages that each stream holds, those it removed, and why."""
+"""The state of the stream view: labels for each stream's messages, beside the ledger's counts of them."""
 
 from __future__ import annotations
 
 from collections import Counter
-from functools import cached_property
 
 import msgspec
+from msgspec.structs import replace
 
-from natslab.tape.ledger.records import Ledger
+from natslab.tape.event import ABSENT, SKIPPED
 from natslab.views._change import Change
 from natslab.views._contract import ViewState
+from natslab.views._counts import Count, StreamLabels
 from natslab.views.stream.readers import Reader, build_reader
 
-# Limits on what is stored individually; counts are unbounded.
+# Limits on the labels; the counts do not depend on them.
 MAX_SLOTS = 5_000  # messages, of all streams together
 MIN_SLOTS = 250  # per stream, however many streams there are
 MAX_GONE = 300  # removal records per stream
 MAX_TEXTS = 200  # messages of one stream whose payload is remembered
 BLOCK = 1_000  # sequences per range when slots are merged
-MAX_RANGES = 400
-MAX_SUBJECTS = 1_000
+MAX_RANGES = 40
+MAX_SUBJECTS = 500  # of one range
 MAX_ANSWERS = 200
 MAX_DELIVERIES = 500  # settled ones that are remembered
 DEFAULT_WINDOW = 120.0  # the server's default duplicate window in seconds
+SEVERAL = "several reasons"
 
 
 class Limits(msgspec.Struct, omit_defaults=True):
@@ -42,6 +44,7 @@ class Limits(msgspec.Struct, omit_defaults=True):
     window: float = DEFAULT_WINDOW
     first: int = 1  # its initial sequence
     sealed: bool = False
+    transforms: bool = False  # it has a subject transform
     mirror: str = ""
     sources: list[str] = []
 
@@ -62,31 +65,30 @@ class Slot(msgspec.Struct, omit_defaults=True, array_like=True):
 
 
 class Gone(msgspec.Struct, omit_defaults=True, array_like=True):
-    """A removed message, or a range `seq` to `last` of removed messages that were only counted."""
+    """The sequences `seq` to `last`, which have no messages for one reason."""
 
     seq: int
     last: int
     why: str = ""  # as in the event Drop; "" where it is not known
     subject: str = ""
     t: float = 0.0
-    count: int = 1  # number of messages that it covers
     inferred: bool = False  # not reported, but inferred from limits or acks
-    guessed: bool = False  # inferred by this view from a report, without a Drop event
+    by: int = 0  # the message whose storing removed it, if that is known
     limit: int = 0  # the new value, if a lowered limit removed it
+
+    @property
+    def successor(self) -> int:
+        """The message that pushed this one over a limit on the number of messages; 0 if there is none."""
+        return self.by if self.why in ("max_msgs", "max_msgs_per_subject") and self.seq == self.last else 0
 
 
 class Range(msgspec.Struct, omit_defaults=True, array_like=True):
-    """A range of stored messages that are only counted, by subject."""
+    """The sequences `first` to `last`, of whose messages without a Slot only the subjects are known."""
 
     first: int
     last: int
-    subjects: dict[str, int] = {}
-    t: float = 0.0  # of the newest
-
-    @property
-    def count(self) -> int:
-        """The number of messages in the range."""
-        return sum(self.subjects.values())
+    subjects: dict[str, int] = {}  # it has at least so many messages of each
+    held: int = 0  # its sequences that were not known to be vacant when those counts were last updated
 
 
 class Answer(msgspec.Struct, omit_defaults=True):
@@ -102,48 +104,36 @@ class Answer(msgspec.Struct, omit_defaults=True):
     count: int = 1  # consecutive identical results
 
 
-class Stream(msgspec.Struct, omit_defaults=True, dict=True):
+class Stream(StreamLabels, omit_defaults=True):
     """One stream: its limits, stored and removed messages, publish acks and consumers.
 
     For lessons: `messages`, `bytes`, `first`, `last`, `came`, `kept`, `slots`, `removed`, `reasons`,
     `answers`, `refused`, `duplicates`, `per_subject`, `readers`, `full`.
     """
 
-    name: str
     place: str = ""  # its leader, the server that reports on it
     limits: Limits = msgspec.field(default_factory=Limits)
     slots: dict[int, Slot] = {}  # by sequence, oldest first
-    ranges: list[Range] = []
-    subjects: dict[str, int] = {}  # messages of each subject, in order of appearance
+    ranges: list[Range] = []  # in order, and without overlaps
+    subject_order: dict[str, int] = {}  # the first subjects -> their rank in the order of appearance
     gone: list[Gone] = []  # recent removals, oldest first
-    reasons: dict[str, int] = {}  # removal reason -> number of messages
     answers: dict[str, Answer] = {}  # by subject, the newest last
     refused: int = 0
     duplicates: int = 0
-    bytes: int = 0  # as the server counts them, headers and subjects included
-    reported_messages: int = 0  # messages in the server's newest report
-    sized: int = 0  # the last sequence in that report
-    missing: int = 0  # that count minus the messages tracked here; may be negative
-    reported: float = -1.0  # tape seconds of that report
-    changed: float = -1.0  # tape seconds of the latest store or removal
-    first_seq: int = 0  # of the newest report
-    last_seq: int = 0  # highest sequence ever assigned
-    reused: int = 0  # sequences that were assigned again, after a crash had lost their messages
+    lost_from: int = 1  # the sequences from here to `lost_to` were taken back after a crash
+    lost_to: int = 0
     ids: bool = False  # some message had a Nats-Msg-Id
     by_events: bool = False  # its messages are known from events alone
     exists: bool = True
+    is_reported: bool = False
     lost: bool = False  # a single-replica memory stream whose server restarted
-    ended: float = 0.0  # when a stream of this name was deleted, until a report confirms it
-    renewed: bool = False  # messages were stored after that deletion
-    hint: str = ""  # the reason for removals whose sequences are unknown
     lowered: dict[str, int] = {}  # the value to which a limit was last lowered, by the reason of its removals
     has_restarted: bool = False  # its only server restarted after the latest report
-    restarted: float = 0.0  # tape seconds of that restart
 
-    @cached_property
-    def ledger(self) -> Ledger:
-        """The ledger of its State, which sets this. As a field, it would be encoded once more."""
-        return Ledger()
+    @property
+    def stream_name(self) -> str:
+        """The name of the stream; "" if it is known not to exist."""
+        return self.name if self.exists else ""
 
     @property
     def readers(self) -> dict[str, Reader]:
@@ -154,42 +144,35 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
         return ledger.derived[self.name] if self.exists else {}
 
     @property
-    def left(self) -> list[str]:
-        """The names of its recently deleted consumers."""
-        return [key.rpartition("/")[2] for key in self.ledger.gone if key.startswith(f"{self.name}/")]
-
-    @property
-    def counted(self) -> int:
-        """The number of stored messages tracked by this view, as slots or in ranges."""
-        return len(self.slots) + sum(r.count for r in self.ranges)
-
-    @property
-    def messages(self) -> int:
-        """The number of stored messages: the server's last count, adjusted by the events since."""
-        return max(0, self.counted + self.missing)
-
-    @property
-    def is_size_current(self) -> bool:
-        """Whether `bytes` still applies, because nothing was stored or removed since its report."""
-        return self.reported_messages == self.messages and (self.sized >= self.last_seq or not self.messages)
+    def bytes(self) -> int:
+        """Its size in the server's latest report, headers and subjects included."""
+        return self.record.reported.bytes
 
     @property
     def first(self) -> int:
         """The sequence of the oldest stored message, or the next sequence if the stream is empty."""
-        candidates = [self.last_seq + 1, *list(self.slots)[:1], *(r.first for r in self.ranges[:1])]
-        if self.missing > 0 and self.first_seq:
-            candidates.append(self.first_seq)
-        return min(candidates)
+        return self.record.first if self.messages else self.record.last + 1
 
     @property
     def last(self) -> int:
         """The highest sequence assigned so far, even if that message has been removed."""
-        return self.last_seq
+        return max(self.record.last, self.lost_to)
 
     @property
     def came(self) -> int:
-        """The number of messages ever stored, computed from the sequences that were assigned."""
-        return max(0, self.last_seq - self.limits.first + 1) + self.reused
+        """The number of messages that are known to have been stored."""
+        return self.record.received
+
+    @property
+    def reasons(self) -> Counter[str]:
+        """The number of removed messages for each reason, which is "" if it is unknown."""
+        return self.record.removals
+
+    @property
+    def totals(self) -> tuple[Count, Count]:
+        """The numbers of messages that it has stored, and removed."""
+        record = self.record
+        return Count(record.received, record.is_complete), Count(record.removed, record.is_complete)
 
     @property
     def kept(self) -> list[int]:
@@ -202,14 +185,32 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
 
         Removals that span more than MAX_GONE sequences are left out.
         """
-        return {
-            seq: g.why for g in self.gone for seq in range(g.seq, g.last + 1) if g.last - g.seq < MAX_GONE
-        }
+        spans = (g for g in self.gone if g.last - g.seq < MAX_GONE)
+        reasons = {seq: g.why for g in spans for seq in range(g.seq, g.last + 1)}
+        return {seq: why or self.explain_vacancy(seq, seq).why for seq, why in reasons.items()}
+
+    @property
+    def subjects(self) -> dict[str, int]:
+        """The least number of stored messages of each subject. Those of unknown subjects are under ""."""
+        if (key := f"{self.stream_name} subjects") not in self.ledger.derived:
+            self.ledger.derived[key] = self._count_subjects()
+        counts: dict[str, int] = self.ledger.derived[key]
+        return counts
+
+    def _count_subjects(self) -> dict[str, int]:
+        counts, record = Counter(slot.subject for slot in self.slots.values()), self.record
+        for block in self.ranges:
+            counts.update(block.subjects)
+        if unlocated := record.unlocated:  # any of the labelled messages may be gone
+            counts = Counter({subject: n - unlocated for subject, n in counts.items() if n > unlocated})
+        if len(counts) == record.reported.num_subjects == 1 and record.is_report_current:
+            return dict.fromkeys(counts, record.messages)
+        return dict(counts + Counter({"": record.messages - counts.total()}))
 
     @property
     def per_subject(self) -> dict[str, int]:
-        """The number of stored messages per subject, omitting subjects with none."""
-        return {s: n for s, n in self.subjects.items() if n}
+        """The number of stored messages per subject, omitting subjects with none; see `subjects`."""
+        return dict(self.subjects)
 
     @property
     def full(self) -> str:
@@ -221,28 +222,53 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
             return "max_msgs"
         if (
             self.limits.bytes
-            and self.messages >= self.reported_messages > 0
-            and self.bytes + self.bytes / self.reported_messages > self.limits.bytes
+            and self.messages >= self.record.reported.messages > 0
+            and self.bytes + self.bytes / self.record.reported.messages > self.limits.bytes
         ):
             return "max_bytes"
         return ""
 
     @property
     def differs(self) -> int:
-        """The server's message count minus this view's own; 0 if they agree.
+        """The server's message count minus the messages that are drawn as stored; 0 if they agree."""
+        record = self.record
+        return 0 if record.doubted else record.messages - record.within(record.first, record.last)
 
-        A stream known only from events may lack external clients' messages, so a surplus there counts as 0.
+    @property
+    def settled_at(self) -> float:
+        """The tape seconds by which a report and the events should agree, unless more happens."""
+        return max(self.record.reported_at, self.record.active) + 1
+
+    def explain_vacancy(self, first: int, last: int) -> Gone:
+        """Return the reason that all of these vacant sequences share.
+
+        Without one, it is SEVERAL or "" if they are known to have had messages, and otherwise ABSENT.
         """
-        return 0 if self.by_events and self.missing > 0 else self.missing
+        spans = [g for g in self.gone if g.seq <= last and first <= g.last]
+        covered = first - 1
+        for gone in sorted(spans, key=lambda g: g.seq):
+            covered = max(covered, gone.last) if gone.seq <= covered + 1 else covered
+        if covered >= last and spans[-1].why and len({g.why for g in spans}) == 1:
+            return spans[-1] if first == last else replace(spans[-1], by=0)
+        record = self.record
+        reasons = {*record.removals, *(record.drops.keys() & {SKIPPED})}
+        reasons |= set() if record.is_complete else {ABSENT}
+        if len(reasons) == 1:
+            return Gone(first, last, reasons.pop(), inferred=True)
+        possible = {g.why for g in spans} if covered >= last else reasons
+        if not possible.isdisjoint((SKIPPED, ABSENT)):
+            return Gone(first, last, ABSENT)
+        return Gone(first, last, SEVERAL if covered >= last and len(possible - {""}) > 1 else "")
 
     def expires(self, slot: Slot) -> float:
         """Return the tape time at which max_age or its TTL removes a message; 0 if never."""
         ages = [a for a in (self.limits.age if slot.ttl >= 0 else 0.0, max(0.0, slot.ttl)) if a]
         return slot.t + min(ages) if ages else 0.0
 
-    def count_subject(self, subject: str) -> int | None:
-        """Return how many messages have this subject; None if they may all be among the unidentified."""
-        return self.subjects.get(subject) or (None if self.subjects.get("") else 0)
+    def count_subject(self, subject: str) -> Count:
+        """Return how many stored messages have this subject."""
+        n = self.subjects.get(subject, 0)
+        return Count(n, "" not in self.subjects or 0 < self.limits.per_subject <= n)
 
     def lets_in(self, subject: str) -> bool:
         """Return whether the limits would accept a message to `subject` now; True with discard "old"."""
@@ -258,18 +284,9 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
 
     def shelves(self) -> list[str]:
         """Return the subjects to give a row: those with messages, publish acks or recent removals."""
-        named = [s for s, n in self.subjects.items() if n]
-        named += [a.subject for a in self.answers.values()] + [g.subject for g in self.gone if g.subject]
-        wanted = set(named)
-        return list(dict.fromkeys([*(s for s in self.subjects if s in wanted), *named]))
-
-    def gap_reasons(self) -> Counter[str]:
-        """Return the exact number of removed messages per reason, with unexplained ones under ""."""
-        counts = Counter(self.reasons)
-        unexplained = self.came - self.messages - sum(counts.values())
-        if unexplained > 0:
-            counts[""] += unexplained
-        return counts
+        named = [*self.subjects, *self.answers, *(g.subject for g in self.gone)]
+        order = self.subject_order
+        return sorted(dict.fromkeys(filter(None, named)), key=lambda s: order.get(s, len(order)))
 
 
 class State(ViewState, kw_only=True):

@@ -1,4 +1,4 @@
-"""The stream view as text: the headline, the note under it, and the table rows."""
+"""The stream view as text: the headline, the note under it, and phrases for pictures and tables."""
 
 from __future__ import annotations
 
@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, SENTENCE, first_short, join_note, sanitize_text, short_name
+from natslab.tape.event import SKIPPED
 from natslab.views._contract import (
-    Table,
     advise_missing_stream,
     describe_outage,
     describe_staleness,
     stream_add_command,
 )
-from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves
+from natslab.views.stream.jobs import describe_jobs
 from natslab.views.stream.readers import Reader
-from natslab.views.stream.reasons import LONG_REASONS, TABLE_REASONS, displaced_by
+from natslab.views.stream.reasons import LONG_REASONS, TABLE_REASONS
 from natslab.views.stream.state import Answer, Gone, Slot, State, Stream
 
 MAX_CARDS = 8  # streams that are drawn when there are several
@@ -52,7 +52,7 @@ def format_bytes(n: float) -> str:
 
 def format_used(stream: Stream) -> str:
     """Return a stream's size, or "? B" if it has changed since the server reported it."""
-    return format_bytes(stream.bytes) if stream.is_size_current else "? B"
+    return format_bytes(stream.bytes) if stream.record.is_report_current else "? B"
 
 
 def refusal_reason(answer: Answer) -> str:
@@ -132,15 +132,14 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
     """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
     name, n, total = display_name(stream), stream.messages, stream.came
     if not total:
-        kept = (
-            join_names([short_name(s, 24) for s in stream.limits.subjects[:3]])
-            if stream.limits.subjects
-            else ""
-        )
+        kept = _list_some(stream.limits.subjects, 3, 24) if stream.limits.subjects else ""
         return f"{name} is empty. It stores messages published to {kept}." if kept else f"{name} is empty."
     if n and stream.limits.discard == "new" and stream.full:
         return _describe_full(stream)
-    gone = {why: k for why, k in stream.gap_reasons().most_common() if k > 0}
+    if not stream.record.is_complete:
+        start = f"{name} holds {pluralize(n, 'message')}" if n else f"{name} is empty"
+        return f"{start}, and has removed {stream.totals[1].format()}." if total > n else f"{start}."
+    gone = dict(stream.reasons.most_common())
     if not n:
         if len(gone) == 1:
             (why, k) = next(iter(gone.items()))
@@ -180,6 +179,12 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
         f"{start}: {pluralize(total - n, 'was', 'were')} "
         f"removed{' for several reasons' if len(gone) > 1 else ''}.",
     )
+
+
+def _list_some(names: list[str], limit: int, max_length: int = 18) -> str:
+    """Return up to `limit` names as a list, followed by the number of the others."""
+    others = [f"{format_int(len(names) - limit)} more"] if len(names) > limit else []
+    return join_names([*(short_name(name, max_length) for name in names[:limit]), *others])
 
 
 def _format_all(n: int) -> str:
@@ -227,7 +232,9 @@ def _describe_full(stream: Stream) -> str:
 
 def _format_share(stream: Stream) -> str:
     """Return a predicate such as "keeps 3 of 5", or "is empty" if the stream has never stored a message."""
-    return f"keeps {format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "is empty"
+    return (
+        f"keeps {format_int(stream.messages)} of {stream.totals[0].format()}" if stream.came else "is empty"
+    )
 
 
 def _rank_by_removals(streams: list[Stream]) -> list[Stream]:
@@ -245,7 +252,8 @@ def _describe_streams(streams: list[Stream]) -> str:
     if ranked := _rank_by_removals(streams):
         return _describe_fate(ranked[0])
     total = sum(s.messages for s in streams)
-    predicate = f"keep all they have stored: {pluralize(total, 'message')}" if total else "are empty"
+    verb = "keep all they have stored:" if all(s.record.is_complete for s in streams) else "hold"
+    predicate = f"{verb} {pluralize(total, 'message')}" if total else "are empty"
     names = join_names([display_name(s, 14) for s in streams])
     return first_short(f"{names} {predicate}.", f"{len(streams)} streams {predicate}.")
 
@@ -263,7 +271,8 @@ def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
         )
         yield fates if len(fates) <= NOTE else first_short(f"{', '.join(shares)}.", "")
     if (
-        len({s.came for s in streams}) == 1
+        len({s.totals[0] for s in streams}) == 1
+        and streams[0].record.is_complete
         and len({s.limits.retention for s in streams}) > 1
         and streams[0].came
     ):
@@ -296,10 +305,7 @@ def _origin_notes(stream: Stream) -> Iterator[str]:
     if stream.limits.mirror:
         yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
-        yield (
-            f"{display_name(stream)} sources messages from "
-            f"{join_names([short_name(s) for s in stream.limits.sources[:4]])}."
-        )
+        yield (f"{display_name(stream)} sources messages from {_list_some(stream.limits.sources, 4)}.")
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:
@@ -307,11 +313,9 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
     limits = stream.limits
     yield describe_stale(state, [stream])
     yield from _origin_notes(stream)
-    displaced = [
-        (g, displaced_by(stream, g)) for g in reversed(stream.gone[-20:]) if g.why == "max_msgs_per_subject"
-    ]
-    for gone, successor in displaced[:1]:
-        if not successor:
+    displaced = [g for g in reversed(stream.gone[-20:]) if g.why == "max_msgs_per_subject"]
+    for gone in displaced[:1]:
+        if not ((successor := gone.successor) and gone.subject and limits.per_subject):
             continue
         subject = short_name(gone.subject, 24)
         if stream.full and limits.discard == "new":
@@ -335,6 +339,10 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
     yield from _retention_notes(stream)
     if gap is not None:
         yield f"Message {format_int(gap.seq)} was deleted, and its sequence number is never reused."
+    if not stream.record.is_complete:
+        yield "Some of its sequence numbers have no message, and natslab does not know whether they ever had."
+    elif skipped := stream.record.drops.get(SKIPPED):
+        yield f"It has skipped {pluralize(skipped, 'sequence number')} without storing a message."
     if limits.replicas == 1 and stream.place and len(state.servers) > 1:
         yield f"Its only replica is on {short_name(stream.place)}."
     if stream.by_events:
@@ -344,14 +352,9 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
             else "The stream's files cannot be read"
         )
         yield f"{cause}, so this view is reconstructed from events."
-    if stream.by_events and stream.missing > 0:
-        are = "is" if stream.missing == 1 else "are"
-        yield f"{pluralize(stream.missing, 'message')} {are} counted but not shown individually."
     if stream.came and not stream.messages:
-        yield (
-            f"The next message gets sequence {format_int(stream.last + 1)}; sequence numbers are never "
-            "reused."
-        )
+        rule = "" if stream.record.reused else "; sequence numbers are never reused"
+        yield f"The next message gets sequence {format_int(stream.record.last + 1)}{rule}."
     if stream.full and limits.discard == "old" and limits.retention == "limits":
         yield "The stream is full, so each new message discards the oldest."
     if not stream.came and limits.mirror:
@@ -400,52 +403,6 @@ def _retention_notes(stream: Stream) -> Iterator[str]:
             yield f"A message is removed when all {len(readers)} consumers have acked it."
 
 
-def describe_jobs(stream: Stream) -> str:
-    """Return what a work queue's messages wait for, e.g. "1 message is waiting for an ack"."""
-    slots = stream.slots.values()
-    unacked, exhausted, unmatched = (
-        sum(f(stream, s) for s in slots) for f in (awaits_ack, is_exhausted, is_unwanted)
-    )
-    due = stream.messages - unacked - exhausted - unmatched
-    counts = [
-        (unacked, "for an ack"),
-        (due, "for a pull"),
-        (unmatched, "for a consumer with a matching filter"),
-    ]
-    parts = [(n, awaited) for n, awaited in counts if n > 0]
-    text = ", ".join(f"{format_int(n)} {awaited}" for n, awaited in parts[1:])
-    if parts:
-        n, awaited = parts[0]
-        start = f"{pluralize(n, 'message is', 'messages are')} waiting {awaited}"
-        text = f"{start}, {text}" if text else start
-    if not exhausted:
-        return text
-    predicate = "reached max_deliver"
-    return (
-        f"{text}, {format_int(exhausted)} {predicate}"
-        if text
-        else f"{pluralize(exhausted, 'message')} {predicate}"
-    )
-
-
-def awaits_ack(stream: Stream, slot: Slot) -> bool:
-    """Return whether a message has been delivered, and is neither settled nor exhausted."""
-    return not is_exhausted(stream, slot) and any(
-        consumer.awaits_ack(slot.seq) for consumer in stream.ledger.of_stream(stream.name)
-    )
-
-
-def is_exhausted(stream: Stream, slot: Slot) -> bool:
-    """Return whether a message reached max_deliver at some consumer without being acked."""
-    cells = (consumer.cells.get(slot.seq) for consumer in stream.ledger.of_stream(stream.name))
-    return any(cell and cell.state == "exhausted" for cell in cells)
-
-
-def is_unwanted(stream: Stream, slot: Slot) -> bool:
-    """Return whether no consumer's filters match the message's subject."""
-    return not any(consumer.wants(slot.subject) for consumer in stream.ledger.of_stream(stream.name))
-
-
 def next_to_expire(stream: Stream) -> Slot | None:
     """Return the stored message that max_age or its TTL removes first, or None if none expires."""
     aging = bool(stream.limits.age)
@@ -453,7 +410,7 @@ def next_to_expire(stream: Stream) -> Slot | None:
     return min(due, key=lambda s: (stream.expires(s), s.seq)) if due else None
 
 
-# --- the table --------------------------------------------------------------------------------
+# --- phrases ----------------------------------------------------------------------------------
 
 
 def format_storage(stream: Stream) -> str:
@@ -493,19 +450,22 @@ def format_answer(answer: Answer) -> str:
     )
 
 
-def describe_removal(stream: Stream, seq: int) -> str:
-    """Return a short phrase on why message `seq` was removed, with "≈" if guessed."""
-    gone = next((g for g in reversed(stream.gone) if g.seq <= seq <= g.last), None)
-    if gone is None:
-        return "reason unknown"
-    successor = displaced_by(stream, gone)
-    prefix = "≈ " if gone.guessed and gone.why else ""
-    if successor:
-        return f"{prefix}replaced by {format_int(successor)}"
+def describe_removal(gone: Gone) -> str:
+    """Return a short phrase on why a message was removed."""
+    if gone.successor:
+        return f"replaced by {format_int(gone.successor)}"
     if gone.why.startswith("new "):
         size = format_bytes(gone.limit) if gone.why == "new max_bytes" else format_int(gone.limit)
-        return f"{prefix}over the new limit" + (f" of {size}" if gone.limit else "")
-    return prefix + (TABLE_REASONS.get(gone.why, gone.why) or "reason unknown")
+        return "over the new limit" + (f" of {size}" if gone.limit else "")
+    return TABLE_REASONS.get(gone.why, gone.why) or "reason unknown"
+
+
+def describe_other_subjects(stream: Stream, named: list[str], rest: list[str]) -> tuple[str, int]:
+    """Return the name of the shelf that the subjects `rest` share, and how many messages are on it."""
+    count = stream.messages - sum(stream.subjects.get(subject, 0) for subject in named)
+    if "" in rest:
+        return "other or unknown" if rest[1:] else "unknown", count
+    return f"{format_int(sum(subject in stream.subjects for subject in rest))} more", count
 
 
 def format_position(reader: Reader, short: bool = False) -> str:
@@ -533,7 +493,7 @@ def describe_slot_status(stream: Stream, slot: Slot) -> str:
         if stream.limits.retention == "limits" or not reader.wants(slot.subject):
             continue
         if reader.settled(slot.seq):
-            is_acked = reader.ack != "none" and (hand.state == "acked" if hand else slot.seq > reader.began)
+            is_acked = reader.ack != "none" and hand is not None and hand.state == "acked"
             parts.append(f"{'acked' if is_acked else 'not needed'} by {short_name(reader.name)}")
         elif hand is not None and hand.state == "exhausted":
             parts.append(f"reached max_deliver on {short_name(reader.name)}")
@@ -548,101 +508,3 @@ def describe_slot_status(stream: Stream, slot: Slot) -> str:
     if slot.marker:
         parts.append(f"marker: {sanitize_text(slot.marker)}")
     return ", ".join(parts)
-
-
-def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:
-    """Yield (mark key, cells) for a stream, its shelves (if `large`), its drawn columns and its consumers."""
-    name = sanitize_text(stream.name)
-    if not stream.exists:
-        yield (
-            f"stream/{stream.name}",
-            [
-                name,
-                "stream",
-                "",
-                "lost" if stream.lost else "deleted",
-                describe_end(stream) if stream.lost else "",
-            ],
-        )
-        return
-    why = ", ".join(
-        f"{format_int(n)} {LONG_REASONS.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0
-    )
-    totals = (
-        f"{format_int(stream.came)} received, {format_int(stream.came - stream.messages)} removed; "
-        if stream.came
-        else ""
-    )
-    deleted, duplicate, refused = latest_incidents(stream)
-    due = next_to_expire(stream)
-    why += f"; {format_int(due.seq)} expires next" if due is not None else ""
-    why += f"; last deleted {format_int(deleted.seq)}" if deleted is not None else ""
-    why += f"; {format_answer(duplicate)}" if duplicate is not None else ""
-    why += f"; {format_answer(refused)}" if refused is not None else ""
-    ends = f"next {format_int(stream.last + 1)}; "
-    if stream.messages:
-        ends = f"first {format_int(stream.first)}, last {format_int(stream.last)}; "
-    if stream.limits.retention == "workqueue" and stream.messages and stream.readers:
-        why += f"; {describe_jobs(stream)}"
-    why = why.removeprefix("; ")
-    mismatch = f"; this view counts {format_int(stream.counted)}" if stream.differs else ""
-    yield f"stream/{stream.name}", [
-        name, format_limits(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
-        format_storage(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
-    ]  # fmt: skip
-    if large:
-        named, rest = assign_shelves(stream)
-        for subject in named:
-            answer = stream.answers.get(subject)
-            count = stream.count_subject(subject)
-            limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
-            yield f"shelf/{stream.name}/{subject}", [
-                name, "subject", sanitize_text(subject),
-                "unknown" if count is None else f"{format_int(count)}{limit}",
-                f"last reply: {format_answer(answer)}" if answer else "",
-            ]  # fmt: skip
-        if rest:
-            n = sum(stream.subjects.get(s, 0) for s in rest)
-            yield (
-                f"shelf/{stream.name}",
-                [name, "subject", (pluralize(len(rest), "more subject")), format_int(n), ""],
-            )
-    gone = {g.seq: g for g in stream.gone if g.seq == g.last}
-    for c in columns:
-        if c.kind == "slot" and c.first in stream.slots:
-            slot = stream.slots[c.first]
-            yield (
-                f"msg/{stream.name}/{c.first}",
-                [
-                    name,
-                    str(c.first),
-                    sanitize_text(slot.subject),
-                    "stored",
-                    describe_slot_status(stream, slot),
-                ],
-            )
-        elif c.kind == "gone":
-            subject = gone[c.first].subject if c.first in gone else ""
-            yield (
-                f"msg/{stream.name}/{c.first}",
-                [name, str(c.first), sanitize_text(subject), "removed", describe_removal(stream, c.first)],
-            )
-        else:
-            span = f"{format_int(c.first)} to {format_int(c.last)}"
-            state = ["not shown", ""] if c.kind == "rest" else ["removed", describe_removal(stream, c.last)]
-            yield f"{c.kind}/{stream.name}/{c.first}", [name, span, "", *state]
-    for reader in list(stream.readers.values())[:MAX_READERS]:
-        filters = ", ".join(sanitize_text(f) for f in reader.filters)
-        cells = [name, "consumer", sanitize_text(reader.name), format_position(reader), filters]
-        yield f"reader/{stream.name}/{reader.name}", cells
-    if len(stream.readers) > MAX_READERS:
-        yield f"reader/{stream.name}", [name, "consumer", f"{len(stream.readers) - MAX_READERS} more", "", ""]
-
-
-def make_table(rows: list[tuple[str, list[str]]]) -> Table:
-    """Return the stream view's Table from (mark key, cells) pairs."""
-    return Table(
-        columns=["stream", "item", "subject", "state", "details"],
-        rows=[cells for _, cells in rows],
-        keys=[key for key, _ in rows],
-    )

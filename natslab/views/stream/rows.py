@@ -1,0 +1,126 @@
+"""The rows of the stream view's table."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab._util.text import format_int
+from natslab.drawing.text import sanitize_text
+from natslab.views._contract import Table
+from natslab.views._counts import Count
+from natslab.views.stream.jobs import describe_jobs
+from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves
+from natslab.views.stream.reasons import LONG_REASONS, VACANCIES
+from natslab.views.stream.state import Stream
+from natslab.views.stream.summary import (
+    describe_end,
+    describe_other_subjects,
+    describe_removal,
+    describe_slot_status,
+    format_answer,
+    format_limits,
+    format_position,
+    format_storage,
+    latest_incidents,
+    next_to_expire,
+)
+
+
+def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:
+    """Yield (mark key, cells) for a stream, its shelves (if `large`), its drawn columns and its consumers."""
+    name = sanitize_text(stream.name)
+    if not stream.exists:
+        yield (
+            f"stream/{stream.name}",
+            [
+                name,
+                "stream",
+                "",
+                "lost" if stream.lost else "deleted",
+                describe_end(stream) if stream.lost else "",
+            ],
+        )
+        return
+    received, removed = stream.totals
+    why = ", ".join(
+        f"{Count(n, removed.is_exact).format()} {LONG_REASONS.get(w, w)}"
+        for w, n in stream.reasons.most_common()
+    )
+    totals = f"{received.format()} received; " if stream.came else ""
+    if totals and (removed.n or removed.is_exact):
+        totals = f"{received.format()} received, {removed.format()} removed; "
+    deleted, duplicate, refused = latest_incidents(stream)
+    due = next_to_expire(stream)
+    why += f"; {format_int(due.seq)} expires next" if due is not None else ""
+    why += f"; last deleted {format_int(deleted.seq)}" if deleted is not None else ""
+    why += f"; {format_answer(duplicate)}" if duplicate is not None else ""
+    why += f"; {format_answer(refused)}" if refused is not None else ""
+    ends = f"next {format_int(stream.record.last + 1)}; "
+    if stream.messages:
+        ends = f"first {format_int(stream.first)}, last {format_int(stream.record.last)}; "
+    if stream.limits.retention == "workqueue" and stream.messages and stream.readers:
+        why += f"; {describe_jobs(stream)}"
+    why = why.removeprefix("; ")
+    mismatch = f"; this view counts {format_int(stream.messages - stream.differs)}" if stream.differs else ""
+    yield f"stream/{stream.name}", [
+        name, format_limits(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
+        format_storage(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
+    ]  # fmt: skip
+    if large:
+        named, rest = assign_shelves(stream)
+        for subject in named:
+            answer = stream.answers.get(subject)
+            count = stream.count_subject(subject)
+            limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
+            yield f"shelf/{stream.name}/{subject}", [
+                name, "subject", sanitize_text(subject),
+                f"{count.format()}{limit}" if count.n or count.is_exact else "unknown",
+                f"last reply: {format_answer(answer)}" if answer else "",
+            ]  # fmt: skip
+        if rest:
+            caption, n = describe_other_subjects(stream, named, rest)
+            yield f"shelf/{stream.name}", [name, "subject", caption, format_int(n), ""]
+    subjects = {g.seq: g.subject for g in stream.gone if g.seq == g.last}
+    for c in columns:
+        if c.kind == "slot" and c.first in stream.slots:
+            slot = stream.slots[c.first]
+            yield (
+                f"msg/{stream.name}/{c.first}",
+                [
+                    name,
+                    str(c.first),
+                    sanitize_text(slot.subject),
+                    "stored",
+                    describe_slot_status(stream, slot),
+                ],
+            )
+        elif c.kind == "gone":
+            subject = subjects.get(c.first, "")
+            yield (
+                f"msg/{stream.name}/{c.first}",
+                [name, str(c.first), sanitize_text(subject), *_describe_vacancy(stream, c)],
+            )
+        else:
+            state = ["not shown", ""] if c.kind == "rest" else _describe_vacancy(stream, c)
+            yield f"{c.kind}/{stream.name}/{c.first}", [name, c.span, "", *state]
+    for reader in list(stream.readers.values())[:MAX_READERS]:
+        filters = ", ".join(sanitize_text(f) for f in reader.filters)
+        cells = [name, "consumer", sanitize_text(reader.name), format_position(reader), filters]
+        yield f"reader/{stream.name}/{reader.name}", cells
+    if len(stream.readers) > MAX_READERS:
+        yield f"reader/{stream.name}", [name, "consumer", f"{len(stream.readers) - MAX_READERS} more", "", ""]
+
+
+def _describe_vacancy(stream: Stream, column: Column) -> list[str]:
+    """Return the cells "state" and "details" of a column without messages."""
+    gone = stream.explain_vacancy(column.first, column.last)
+    return [VACANCIES[gone.why][0], ""] if gone.why in VACANCIES else ["removed", describe_removal(gone)]
+
+
+def make_table(rows: list[tuple[str, list[str]]]) -> Table:
+    """Return the stream view's Table from (mark key, cells) pairs."""
+    return Table(
+        columns=["stream", "item", "subject", "state", "details"],
+        rows=[cells for _, cells in rows],
+        keys=[key for key, _ in rows],
+    )
