@@ -275,9 +275,9 @@ def test_sequence_marks_a_timeout_that_later_traffic_would_hide(run):
 
 def test_size_is_unknown_until_it_is_reported(run):
     player = Player(run.tape, "stream")
-    assert not player.at().streams["ORDERS"].is_size_current
+    assert not player.at().streams["ORDERS"].record.is_report_current
     run.stream(2)
-    assert player.at().streams["ORDERS"].is_size_current
+    assert player.at().streams["ORDERS"].record.is_report_current
 
 
 def test_damaged_reports_are_ignored(run):

@@ -148,3 +148,13 @@ def test_late_events_do_not_bring_a_deleted_stream_back():
     script.apply(Store(stream="S", seq=2, client="shop"), pause=-0.0005)
     script.drop("max_msgs", 1)
     assert not script.ledger.streams
+
+
+@pytest.mark.parametrize(("kept", "may_hold"), [("file", False), ("events", True)])
+def test_only_a_mirrors_files_show_which_sequences_it_has_skipped(kept, may_hold):
+    script = Script(mirror={"name": "ORIGIN"})
+    report = script.describe(set(), 0)
+    report.data["kept"] = kept
+    script.apply(report)
+    script.store(1, 3)
+    assert (script.record.messages, script.record.holds(2)) == (2, may_hold)

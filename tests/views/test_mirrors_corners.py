@@ -153,7 +153,10 @@ def test_an_origin_in_another_domain_needs_an_api_prefix():
 def test_an_origin_in_the_copys_own_domain_is_found_beside_its_namesake():
     story = in_two_domains()
     story.snap("SITE@hub", last=2, place="n1")
-    assert (story.link("ARCHIVE").origin, mirrors.behind(story.state, story.link("ARCHIVE"))) == ("SITE@hub", 2)
+    assert (story.link("ARCHIVE").origin, mirrors.behind(story.state, story.link("ARCHIVE"))) == (
+        "SITE@hub",
+        2,
+    )
 
 
 def test_a_lag_that_lasts_is_not_called_ordinary():

@@ -61,8 +61,8 @@ def test_acks_window_follows_the_floor_and_counts_the_rest():
 def test_disagreement_with_the_server_is_drawn_in_detail():
     consumer, stored = acks_story.Story(), test_stream.Story()
     consumer.report(num_pending=3)
-    stored.store(1, 2)
-    stored.report("ORDERS", 5, 1, 5)
+    stored.store(1, 2, 3)
+    stored.report("ORDERS", 2, 1, 3)
     for view, state in ((acks, consumer.state), (stream, stored.state)):
         later = replace(state, now=10, width=NARROW)
         assert view.draw(replace(later, detail=False)).marks == view.draw(later).marks
@@ -105,7 +105,7 @@ def test_stream_names_the_limit_that_applies_and_merges_its_turnover():
     for seq in range(3, 60):
         story.store(seq)
         steps.append(stream.step(story.state))
-        story.drop("max_msgs_per_subject", seq - 2)
+        story.drop("max_msgs_per_subject", seq - 2, by=seq)
         steps.append(stream.step(story.state))
     assert len(list(groupby(steps))) == 3
     scene = draw(stream, story.state)

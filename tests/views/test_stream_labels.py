@@ -131,7 +131,11 @@ def test_only_an_acked_job_is_counted_as_acked():
         if verb:
             story.tell(Ack(stream="ORDERS", consumer="w", seq=seq, verb=verb, client="w1"))
         story.drop(why, seq)
-    assert {entry.glyph: entry.count for entry in story.draw().legend if entry.count} == {"square": 3, "tick": 1, "cross": 1}
+    assert {entry.glyph: entry.count for entry in story.draw().legend if entry.count} == {
+        "square": 3,
+        "tick": 1,
+        "cross": 1,
+    }
 
 
 @pytest.mark.parametrize(

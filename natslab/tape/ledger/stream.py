@@ -30,6 +30,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     memory: bool = False
     retention: str = "limits"
     is_mirror: bool = False  # now or before its promotion, so it may have skipped sequences
+    is_read: bool = False  # natslab reads its messages from its files, in order
     subjects: dict[int, str] = {}  # of the newest sequences
     gaps: list[list[int]] = []  # sorted [first, last] ranges of vacant sequences after `first`
     gap_size: int = 0  # the sequences in `gaps`
@@ -118,6 +119,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
             return False
         if self.is_mirror:  # only the next report can tell that it has stored the sequences in between
             self.reported_vacant = self._vacant + max(0, event.seq - event.count - self.last)
+            if self.is_read and event.count == 1:
+                self.vacate(self.last + 1, event.seq - 1)
         self.last = event.seq
         return True
 
@@ -141,7 +144,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
         """Apply the server's report of tape time `t`. A current one overrides the events' totals."""
         config, counters, unlocated = report.config, report.state, self.unlocated
         self.memory, self.retention = config.storage == "memory", config.retention
-        self.is_mirror |= bool(config.mirror)
+        self.is_mirror, self.is_read = self.is_mirror or bool(config.mirror), report.kept != "events"
         self.start = max(1, config.first_seq)
         self.first = max(self.first, self.start)
         if t - self.active >= LAG and counters.last_seq < self.last:

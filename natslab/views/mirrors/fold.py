@@ -109,7 +109,7 @@ def _handle_store(state: State, event: Store) -> None:
     if event.stream not in state.ledger.streams:
         return
     stream = _ensure_stream(state, event.stream)
-    if event.count == 1 and not stream.by_events:
+    if event.count == 1 and stream.record.is_read:
         stream.last_tracked = max(stream.last_tracked, event.seq)
     if event.subject and event.count == 1:
         stream.recent[event.seq] = event.subject
@@ -122,7 +122,7 @@ def _handle_store(state: State, event: Store) -> None:
         _record_sourced(stream, header, event.seq, event.t)
     elif stream.mirror:
         stream.links[0].moved = max(stream.links[0].moved, event.t)
-    elif event.client if stream.by_events else not event.client and event.count == 1 and event.subject:
+    elif not event.client and event.count == 1 and event.subject if stream.record.is_read else event.client:
         stream.published_directly += event.count
 
 
@@ -173,7 +173,7 @@ def _apply_stream_report(state: State, report: StreamReport, t: float, place: st
         return
     stream = _ensure_stream(state, name := report.name)
     is_new, stream.is_reported, stream.place = not stream.is_reported, True, place
-    stream.subjects, stream.by_events = report.config.subjects or [], report.kept == "events"
+    stream.subjects = report.config.subjects or []
     _update_links(state, stream, report, t)
     if is_new:
         _resolve_origins(state)

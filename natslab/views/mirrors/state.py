@@ -61,7 +61,6 @@ class Stream(StreamLabels, omit_defaults=True):
     is_reported: bool = False  # a server has reported it
     subjects: list[str] = []
     reported_last: int = 0  # its last sequence at its latest report
-    by_events: bool = False  # its messages are not read, so they come without their headers
     missing: dict[int, str] = {}  # removed sequence -> reason
     recent: dict[int, str] = {}  # subjects of the newest messages
     last_tracked: int = 0  # the newest sequence that was reported individually
