@@ -89,6 +89,14 @@ def test_delayed_nak_redelivers_after_the_delay(go: Bench) -> None:
     assert go("con next {S} c --wait 5s")[0].attempt == 2
 
 
+def test_nak_of_the_last_delivery_promises_no_other(go: Bench) -> None:
+    go.fill_with(2)
+    go("con add {S} c --max-deliver 1")
+    go("con next {S} c --hold")
+    outputs = repr(go("natslab nak {S} c 1")), repr(go("con next {S} c --nak"))
+    assert all("max_deliver" in text and "will be redelivered" not in text for text in outputs)
+
+
 def test_term_reason_reaches_the_advisory(go: Bench) -> None:
     go.fill_with(1)
     go("con add {S} c")

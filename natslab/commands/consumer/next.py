@@ -45,6 +45,7 @@ class Fetched(Result):
         self.messages: list[StreamMessage] = []
         self.answer = ""  # ack, nak, term, hold, none, or "no acks" for ack policy none
         self.answered = 0  # number of messages whose ack the server has confirmed
+        self.max_deliver = -1
         self.status = 0
         self.why = ""  # why fewer messages arrived than requested
         self.pin = ""
@@ -78,6 +79,10 @@ class Fetched(Result):
         heading = f"{amount} from {one_line(self.consumer)} on {one_line(self.stream)}"
         if not n:
             return f"{heading}: {self.why}" if self.why else heading
+        if self.answer == "nak" and (spent := sum(0 < self.max_deliver <= m.attempt for m in self.messages)):
+            who = "it has" if n == 1 else "they have" if spent == n else f"{spent} of them"
+            outcome = f"{who} reached max_deliver and will not be redelivered"
+            return f"{heading}, negatively acknowledged (nak): {outcome}"
         singular, plural = _ACTION_SUFFIXES.get(self.answer, ("", ""))
         return heading + (singular if n == 1 else plural or singular)
 
@@ -238,7 +243,7 @@ async def next_(
         if state["config"]["ack_policy"] == "none":
             action = "no acks"
         result = Fetched(stream, consumer, count, raw)
-        result.answer = action
+        result.answer, result.max_deliver = action, state["config"].get("max_deliver", -1)
         max_wait = wait or (context.timeout if "timeout" in context.explicit else 0.0)
         if state.get("pause_remaining", 0) > max_wait * 1e9:
             max_wait = 0.0

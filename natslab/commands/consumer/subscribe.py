@@ -189,6 +189,8 @@ async def _durable_reader(
             notes.append(f"{durable} already exists and keeps its own filter ({one_line(filter_text)}).")
     if state["config"]["ack_policy"] == "none":
         flags["ack"] = False
+    elif not flags["ack"] and state["config"].get("max_deliver") == 1:
+        notes.append("without --ack, no message is acknowledged, but max_deliver allows no redelivery.")
     elif not flags["ack"]:
         notes.append("without --ack, no message is acknowledged, so all of them will be redelivered.")
     reader: Reader

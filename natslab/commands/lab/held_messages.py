@@ -113,16 +113,12 @@ async def _acknowledge(
             "Either the consumer was reset, or the server was killed before it saved the delivery. Fetch "
             "the message again.",
         )
-    result = Text(
-        f"{name}: {_OUTCOMES[kind]}"
-        + (f", not before {format_ns(round(delay * 1e9))} from now" if delay else ""),
-        stream=stream,
-        consumer=consumer,
-        seq=seq,
-        verb=kind,
-        wire=body.decode("utf-8", "replace"),
-    )
     config = after["config"]
+    outcome = _OUTCOMES[kind] + (f", not before {format_ns(round(delay * 1e9))} from now" if delay else "")
+    if kind == "nak" and 0 < config.get("max_deliver", -1) <= message.attempt:
+        outcome = "negatively acknowledged; it has reached max_deliver, so it will not be redelivered"
+    wire = body.decode("utf-8", "replace")
+    result = Text(f"{name}: {outcome}", stream=stream, consumer=consumer, seq=seq, verb=kind, wire=wire)
     wait = _ack_wait(config, message.attempt)
     cumulative = config["ack_policy"] == "all"
     floor = before["ack_floor"]
@@ -144,7 +140,7 @@ async def _acknowledge(
         result.notes.append(
             (_NO_EFFECT_NOTE if has_limits else _REMOVED_NOTE).format(seq=seq, stream=one_line(stream))
         )
-    elif wait and age > wait:
+    elif wait and age > wait and not 0 < config.get("max_deliver", -1) <= message.attempt:
         result.notes.append(
             f"the ack wait ({format_ns(round(wait * 1e9))}) had expired, so the message was or was about "
             f"to be redelivered. This {kind} also applies to that delivery."
