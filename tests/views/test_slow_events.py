@@ -98,3 +98,5 @@ def test_least_urgent_lane_is_evicted(monkeypatch):
     for name, pending in (("a", 5), ("b", 5), ("b", 0), ("c", 5)):
         consumer(state, 1, pending, name)
     assert [lane.reader for lane in state.lanes.values()] == ["a", "c"]
+    monkeypatch.setattr("natslab.views.slow.state.MAX_SHOWN", 1)
+    assert "at least 1" in slow.table(state).rows[-1][0]

@@ -69,6 +69,7 @@ def _ensure_lane(state: State, new: Lane, reporter: str = "") -> Lane:
     if not state.of or any(w in names or any(overlaps(w, s) for s in new.reads.split()) for w in state.of):
         if len(state.lanes) >= MAX_LANES:
             del state.lanes[min(state.lanes.values(), key=lambda lane: lane.urgency).key]
+            state.has_dropped_lanes = True
         state.lanes[new.key] = new
     return new
 

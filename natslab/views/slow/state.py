@@ -70,6 +70,7 @@ class State(ViewState, kw_only=True):
     """The lanes by key, in the order in which they began, and the limits that apply to them."""
 
     lanes: dict[str, Lane] = {}
+    has_dropped_lanes: bool = False  # there were more than it keeps
     max_pending: dict[str, int] = {}  # by server
     max_msgs: dict[str, int] = {}  # by stream
     starts: dict[str, int] = {}  # times each server has stopped; connection ids then restart at 1

@@ -130,7 +130,7 @@ def describe(state: State) -> tuple[str, str]:
 def format_omitted(state: State) -> str:
     """Return "and N more" for the lanes that are not drawn; "" if all are drawn."""
     omitted = len(state.lanes) - len(select_lanes(state))
-    return f"and {omitted} more" if omitted else ""
+    return f"and {'at least ' * state.has_dropped_lanes}{omitted} more" if omitted else ""
 
 
 def table(state: State) -> Table:
