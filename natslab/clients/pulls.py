@@ -20,6 +20,7 @@ MAX_TOTALS = 256  # that wait for `report`
 GRACE = 5.0  # seconds after a pull's expiry in which its status may still arrive
 
 _STATUS = re.compile(rb"NATS/1\.0 ([45]\d\d[^\r]{0,200})")
+_DOMAIN = re.compile(r"\$JS\.([^.]+)\.API\.CONSUMER\.")
 _UNDELIVERED = re.compile(rb"Nats-Pending-Messages: (\d{1,18})")
 #: The statuses with which the server turns a pull away on its arrival.
 _REFUSALS = ("400", "408 Requests", "409 Exceeded", "409 Consumer is push", "412", "423 Nats-Pin", "503")
@@ -57,7 +58,8 @@ class _Pull:
 class PullCounter:
     """Gives each pull of the client `label` one end, and passes the totals to `send` as Notes "pulls".
 
-    It also sends a Note "first pull" for each consumer, so that a worker is known before its first message.
+    It also sends a Note "first pull" for each consumer, so that a worker is known before its first message,
+    and again when a pull names another JetStream domain.
 
     Only `report` may be called on another thread.
     """
@@ -70,14 +72,17 @@ class PullCounter:
         self._totals_lock = threading.Lock()
         self._last_ack_subject = b""
         self._known: dict[_Consumer, float] = {}  # the time from which a pull counts as the first again
+        self._domains: dict[_Consumer, str] = {}  # the JetStream domain that its latest pull has named
 
     def add_request(self, subject: str, reply: bytes, body: bytes) -> None:
         """Record a request to CONSUMER.MSG.NEXT, and end that consumer's pulls whose status is overdue."""
         consumer, now = tuple(subject.encode().split(b".")[-2:]), time.time()
-        if now >= self._known.get(consumer, 0 if len(self._known) < MAX_OPEN else math.inf):
-            self._known[consumer] = math.inf
+        domain = match[1] if (match := _DOMAIN.match(subject)) else ""
+        is_first = now >= self._known.get(consumer, 0 if len(self._known) < MAX_OPEN else math.inf)
+        if is_first or domain != self._domains.get(consumer, domain):
+            self._known[consumer], self._domains[consumer] = math.inf, domain
             stream, name = (each.decode(errors="replace") for each in consumer)
-            data = {"stream": stream, "consumer": name}
+            data = {"stream": stream, "consumer": name} | ({"domain": domain} if domain else {})
             self._send(records.Note(at=now, client=self._label, kind="first pull", data=data))
         while (pulls := self.open.get(consumer)) and _is_overdue(pulls[0], now):
             self._end(consumer, pulls[0], "unanswered")

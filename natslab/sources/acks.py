@@ -20,6 +20,7 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import split_watched, watch_prefix
 from natslab.servers.process.server import StateChange
 from natslab.sources.ack_body import parse_ack_body
+from natslab.sources.ack_domains import DomainResolver
 from natslab.sources.ack_subject import Attempt, list_patterns, parse
 from natslab.sources.attempts import AttemptTracker
 from natslab.sources.cluster_subscription import ClusterSubscription, SubjectListener
@@ -59,7 +60,8 @@ class AckSource:
 
     Each ack, nak, term and wpi that a client sends becomes an Ack. A consumer with more than 2 000 of them a
     second is throttled (not subscribed to) until it slows down; `singly` is then False in its Snap "pending".
-    That Snap holds the consumer's state file, and is appended when the file changes.
+    That Snap holds the consumer's state file, and is appended when the file changes. The terms of a throttled
+    consumer are still known from their advisories, and are appended together as a Snap "announced".
 
     No server announces `consumer reset`. The Snap "reset" is appended when consumer sequences start over.
 
@@ -73,6 +75,7 @@ class AckSource:
         self._registry = registry
         self._tape = tape
         self._monitor = monitor
+        self.domains = DomainResolver(fleet, registry, monitor)
         # One subscription for all consumers; while any is throttled, one for each of the others.
         self._subscriber = ClusterSubscription(fleet, fleet.watcher_client)
         self._wildcard_sub: SubjectListener | None = None
@@ -138,7 +141,10 @@ class AckSource:
         attempt = parse(reply)
         if attempt is None:
             return
-        attempt = attempt._replace(stream=self._fleet.topology.stream_label(account, attempt.stream))
+        label = self._fleet.topology.stream_label(account, attempt.stream)
+        if (stream := self.domains.resolve_ack(label, attempt.consumer, reply)) is None:
+            return  # the counters and advisories of each domain show its effect
+        attempt = attempt._replace(stream=stream)
         tracked = self._track(attempt.stream, attempt.consumer)
         if tracked.throttled:
             return
@@ -193,9 +199,10 @@ class AckSource:
 
     def _list_ack_subjects(self, key: _Key) -> list[str]:
         """Return the subjects on which LAB receives the acks of one consumer, given its name on the tape."""
-        stream, _, account = key[0].rpartition("@")
+        label = self.domains.remove_domain(key[0])
+        stream, _, account = label.rpartition("@")
         if account not in self._fleet.accounts.application_accounts or not stream:
-            stream, account = key[0], self._fleet.topology.default_account
+            stream, account = label, self._fleet.topology.default_account
         return [f"{watch_prefix(account)}.{pattern}" for pattern in list_patterns(stream, key[1])]
 
     def _schedule_flush(self) -> None:
@@ -278,7 +285,8 @@ class AckSource:
         tracked = self._consumers[key]
         tracked.attempts = AttemptTracker()
         tracked.attempts.configure(tracked.report.get("config") or {})
-        tracked.emitted_cseqs.clear()
+        tracked.answers.clear()
+        tracked.announcements.terms.clear()
         tracked.unreported.clear()
         tracked.forget_progress()
         tracked.floor, tracked.state, tracked.first_delivery, tracked.reset_at = (0, 0), None, None, t
@@ -303,13 +311,20 @@ class AckSource:
     def handle_advisory(
         self, t: float, stream: str, consumer: str, seq: int, cseq: int, tries: int, verb: Verb, reason: str
     ) -> None:
-        """Append an Ack for a nak or term advisory, unless it was already emitted or is over the rate limit.
+        """Append an Ack for a nak or term advisory, unless it was already emitted.
 
         An inferred Deliver is appended first if the delivery is unknown. `t` is in tape seconds. Counts
-        towards the consumer's ack rate and may move its ack floor; a throttled consumer is ignored.
+        towards the consumer's ack rate and may move its ack floor. Over the rate limit, a term is kept for
+        the next Snap "announced" instead.
         """
         tracked = self._track(stream, consumer)
-        if cseq in tracked.emitted_cseqs or tracked.throttled or not tracked.count_ack(time.time()):
+        tracked.announcements.may_redeliver |= verb == "nak"
+        if (cseq, verb) in tracked.answers:
+            return
+        tracked.answers.append((cseq, verb))
+        if tracked.throttled or not tracked.count_ack(time.time()):
+            if verb == "term" and tracked.apply_to_floor(verb, seq, cseq):
+                tracked.announcements.terms.append((seq, tries, reason[:MAX_BODY]))
             return
         self._read_tape()
         if not tracked.attempts.has_seen(cseq):
@@ -366,7 +381,7 @@ class AckSource:
         if not tracked.attempts.has_seen(cseq):
             self._infer_delivery(stream, consumer, tracked, seq, cseq, tries, t)
         if fields["verb"] in ("nak", "term"):
-            tracked.emitted_cseqs.append(cseq)
+            tracked.answers.append((cseq, fields["verb"]))
         client = self._registry.ackers.get(reply, "")
         self._tape.append(
             Ack(
@@ -532,6 +547,8 @@ class AckSource:
             self._change_leader(tracked, asset)
         self._check_reset(key, tracked, asset.requested)
         self._check_lost_acks(key, tracked)
+        tracked.announcements.apply_report(info, asset.requested + self._tape.started, time.time())
+        self._emit_announcements(key, tracked)
         if tracked.file is None and not info.get("num_ack_pending"):
             tracked.attempts.discard_before(self._tape.now() - FORGET_AFTER)
         if tracked.sample_is_slow(time.monotonic()) and tracked.throttled and tracked.reported_throttled:
@@ -560,6 +577,7 @@ class AckSource:
         tracked.file = self._find_state_file(asset)
         self._read_tape()
         tracked.forget_progress()  # a new leader may remember less
+        tracked.announcements.may_redeliver = True
         if asset.leader_since < math.inf:
             self._reset_after_restart(tracked, asset.leader_since - self._tape.started)
 
@@ -619,6 +637,7 @@ class AckSource:
         tracked = self._consumers.get(key)
         if tracked is None:
             return
+        self._emit_announcements(key, tracked)
         state = None
         if tracked.file is not None:
             try:
@@ -650,6 +669,14 @@ class AckSource:
                 self._reconcile(tracked, state)
         if tracked.unreported:
             self._infer_external_deliveries(key, tracked)
+
+    def _emit_announcements(self, key: _Key, tracked: TrackedConsumer) -> None:
+        """Append a Snap "announced", if a consumer's advisories show something that the tape lacks."""
+        if news := tracked.announcements.take_news(are_acks_missed=self._wildcard_sub is None):
+            data = {"stream": key[0], "consumer": key[1], **news}
+            self._tape.append(
+                Snap(t=self._tape.now(), source="acks", place=tracked.leader, what="announced", data=data)
+            )
 
     def _is_lagging(self, tracked: TrackedConsumer, state: ConsumerState) -> bool:
         """Return whether `state`, from a new leader's file, is still behind the old leader's last state.
@@ -823,4 +850,6 @@ class AckSource:
         if self._buffer or any(not self._monitor.lacks_quorum(key) for key in leaderless):
             return False
         led = [tracked for key, tracked in self._consumers.items() if key not in leaderless]
-        return all(not tracked.unreported and matches_report(tracked, tracked.state) for tracked in led)
+        if any(tracked.unreported or tracked.announcements.terms for tracked in led):
+            return False
+        return all(matches_report(tracked, tracked.state) for tracked in led)

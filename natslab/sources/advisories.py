@@ -119,7 +119,8 @@ class AdvisorySource:
         kind = str(advisory["type"]).removeprefix(_TYPE_PREFIX)
         topology = self._fleet.topology
         if "stream" in advisory:
-            advisory["stream"] = topology.stream_label(account, advisory["stream"])
+            label = topology.stream_label(account, advisory["stream"])
+            advisory["stream"] = self._acks.domains.qualify(label, advisory.get("domain", ""))
         t = datetime.fromisoformat(advisory["timestamp"]).timestamp() - self._tape.started
         if kind == "advisory.v1.max_deliver":
             self._emit_exhausted(t, advisory)

@@ -16,6 +16,7 @@ from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.user_accounts import find_user_accounts
 from natslab.servers.config.tenancy import may_trace
+from natslab.sources.ack_domains import DomainResolver
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.sources.tap.dissector import parse_frame
 from natslab.tape import event
@@ -49,6 +50,8 @@ class ClientSource:
         self.delivery_hooks: tuple[Callable[[Attempt, records.Delivered], None], ...] = ()
         #: Callbacks run after deliveries or PubAcks were appended, and before a live view can draw them.
         self.before_frame: tuple[Callable[[], None], ...] = ()
+        #: Tells apart the streams of one name in several JetStream domains.
+        self.domains: DomainResolver | None = None
         self._deferred: list[records.Report] = []
         self._servers: dict[str, str] = {}
         self._accounts: dict[str, str] = {}
@@ -157,7 +160,9 @@ class ClientSource:
             if not is_observed and isinstance(report, records.Stored):
                 continue
             if attempt := _parse_attempt(report) if is_observed else None:
-                attempt = attempt._replace(stream=self._stream_label(report, attempt.stream))
+                attempt = attempt._replace(
+                    stream=self._stream_label(report, attempt.stream, attempt.consumer)
+                )
             if (
                 attempt is not None
                 and attempt.attempt > 1
@@ -175,7 +180,7 @@ class ClientSource:
                     hook(attempt, report)
                 self._tape.append(self._make_deliver_event(report, attempt))
 
-    def _stream_label(self, report: records.Report, stream: str) -> str:
+    def _stream_label(self, report: records.Report, stream: str, consumer: str = "") -> str:
         """Return the name on the tape of the stream that a client's report names; "" stays ""."""
         account = self._accounts.get(report.client, "")
         if isinstance(report, records.Stored | records.Delivered):
@@ -186,7 +191,14 @@ class ClientSource:
         label = stream and self._fleet.topology.stream_label(account, stream)
         if isinstance(report, records.Stored) and report.domain:
             return self._registry.stream_label(report.domain, label)
-        return label
+        if not consumer or self.domains is None:
+            return label
+        reader = report.client, self._servers.get(report.client, ""), label, consumer
+        if isinstance(report, records.Note) and report.kind == "first pull":
+            self.domains.record_pull(*reader, report.data.get("domain", ""))
+        return self.domains.resolve_client(
+            *reader, report.reply if isinstance(report, records.Delivered) else ""
+        )
 
     def _make_deliver_event(self, report: records.Delivered, attempt: Attempt) -> event.Deliver:
         """Return the Deliver event for a JetStream message that a client received."""
@@ -303,12 +315,13 @@ class ClientSource:
                 | "pulls"
                 | "first pull"
             ):
-                stream = self._stream_label(report, report.data["stream"])
+                stream = self._stream_label(report, report.data["stream"], report.data.get("consumer", ""))
                 return _make_snap(common, report.kind, report.data | {"stream": stream})
             case records.Note(kind="work"):
                 work = {name: value for name, value in report.data.items() if name != "reply" and value != ""}
                 if attempt := parse(report.data.get("reply", "")):
-                    work |= {"stream": self._stream_label(report, attempt.stream), "seq": attempt.seq}
+                    stream = self._stream_label(report, attempt.stream, attempt.consumer)
+                    work |= {"stream": stream, "seq": attempt.seq}
                 return _make_snap(common, report.kind, work)
             case records.Note():
                 return _make_snap(common, report.kind, report.data)

@@ -8,6 +8,7 @@ from typing import Any
 
 from natslab._util.drawing_time import DRAWING_TIME
 from natslab.sources.ack_subject import Attempt
+from natslab.sources.announcements import Announcements
 from natslab.sources.attempts import AttemptTracker
 from natslab.sources.consumer_file import ConsumerState, StateFile
 from natslab.tape.event import Deliver
@@ -22,6 +23,7 @@ class TrackedConsumer:
     def __init__(self, first_seen: float) -> None:
         self.attempts = AttemptTracker()
         self.first_seen = first_seen
+        self.announcements = Announcements()
         self.created = ""
         self.deleted_at = math.inf  # tape seconds
         self.replaced_at = -math.inf  # when it took the name of a deleted one, tape seconds
@@ -37,7 +39,7 @@ class TrackedConsumer:
         self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq
         self.window_start = 0.0
         self.ack_count = 0  # in this window
-        self.emitted_cseqs: deque[int] = deque(maxlen=MAX_ENTRIES)  # consumer seqs of emitted naks and terms
+        self.answers: deque[tuple[int, str]] = deque(maxlen=MAX_ENTRIES)  # naks and terms: consumer seq, verb
         self.throttled = False  # too many acks to emit each one
         self.reported_throttled = False
         self.last_rate_sample = (0.0, 0)  # time and count (deliveries + acks) of the last report

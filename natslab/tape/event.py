@@ -449,6 +449,9 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         ([[seq, deliveries - 1], ...]). Both lists are ordered by seq; if truncated, `left_out` and
         `left_out_again` count the rest. singly=False while the consumer is too fast for an event per attempt.
         A consumer in memory has only stream, consumer and singly.
+    announced: the advisories of a `consumer` of `stream` that was too fast for an event per attempt: `terms`
+        ([[seq, deliveries, reason], ...]) since the previous such Snap, and `may_redeliver`, which is False
+        as long as it has had no nak, no change of leader, and no message pending for a whole ack wait.
     reset: a `consumer` of `stream` has discarded its delivery state, and resumes at the sequence `seq`. It is
         inferred, because the consumer counts its deliveries from 1 again.
     group: a RAFT group: group, type (meta, stream or consumer), stream, consumer ("" until known), peers
@@ -511,6 +514,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         `error`, `waited` seconds after the latest request; also its min_pending and min_ack_pending. With
         sampled=True, the following ones may be left out.
     first pull: a connection of `client` has sent its first pull request to a `consumer` of `stream`.
+        `domain` is the JetStream domain, if the request names one.
     pulls: the exact `count` of pulls of `client` from a `consumer` of `stream` with the same batch, max_bytes
         and no_wait that ended alike, and the messages `received` by all. It is reported when the lab settles
         or the connection closes. `end` is "filled"; by the server's `status` "no_wait", "expired",

@@ -154,6 +154,15 @@ class StateFile(msgspec.Struct):
     singly: bool = True
 
 
+class Announcements(msgspec.Struct):
+    """The Snap "announced"."""
+
+    stream: str
+    consumer: str
+    terms: list[tuple[Seq, int, str]] = []  # sequence, deliveries, reason
+    may_redeliver: bool = True
+
+
 class Reset(msgspec.Struct):
     """The Snap "reset"."""
 
@@ -192,12 +201,13 @@ class Advisory(msgspec.Struct):
         return self.type.rpartition(".")[2]
 
 
-Report: TypeAlias = StreamReport | ConsumerReport | StateFile | Reset | Advisory
+Report: TypeAlias = StreamReport | ConsumerReport | StateFile | Announcements | Reset | Advisory
 
 _TYPES: dict[str, type[Report]] = {
     "stream": StreamReport,
     "consumer": ConsumerReport,
     "pending": StateFile,
+    "announced": Announcements,
     "reset": Reset,
     "advisory": Advisory,
 }

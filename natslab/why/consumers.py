@@ -38,7 +38,8 @@ class ConsumerFates:
         self._record, self._life = stream.records[name], stream.lives[name]
         self._deliveries = [e for e in stream.deliveries if e.consumer == name and e.n >= self._life.n]
         self._new = [event for event in self._deliveries if event.n > self._history.since]
-        self._is_complete = not self._record.is_fast and self._record.dseq <= len(self._deliveries)
+        seen = len({event.cseq or (event.seq, event.attempt) for event in self._deliveries})
+        self._is_complete = not self._record.is_fast and self._record.dseq <= seen
         # A report can overtake an ack that is on its way.
         self._unacked = (
             self._record.pending if self._is_complete else stream.ledger.count_unacked(self._record)

@@ -29,6 +29,8 @@ def _explain(
         return "needs no ack", ""
     if cell is None or attempt is None:
         return UNEXPLAINED, "natslab kept only a count of the acks."
+    if consumer.certain_state(cell) == "settled" and attempt.end in ("", "acked"):
+        return UNEXPLAINED, "The message is no longer pending, but natslab saw no ack."
     if attempt.end:
         return attempt.end, attempt.wire
     if not cell.waits:

@@ -91,3 +91,20 @@ def test_leafz_snapshots_and_traces_follow_the_link(lab: Lab, wait_for: WaitFor)
 
     wait_for(way)
     run(client.close())
+
+
+def test_same_named_consumers_in_two_domains_are_kept_apart(lab: Lab) -> None:
+    for domain in "hub", "edge1":
+        lab.run(f"stream add JOBS --subjects {domain}.job --defaults --js-domain {domain}")
+        lab.run(f"consumer add JOBS crew --pull --wait 1h --defaults --js-domain {domain}")
+        lab.settle()
+        lab.run(f"pub {domain}.job x --count 3 -J")
+    lab.run("consumer next JOBS crew --count 3 --no-ack --js-domain edge1")
+    lab.run("consumer next JOBS crew --no-ack --js-domain hub")
+
+    def check() -> None:
+        consumers = lab.view("acks").state.consumers
+        counts = {key: (each.pending, each.clients, each.resumes) for key, each in consumers.items()}
+        assert counts == {"JOBS/crew": (1, {"you": 1}, 0), "JOBS@edge1/crew": (3, {"you": 3}, 0)}
+
+    soon(lab, check)

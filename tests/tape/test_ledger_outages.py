@@ -1,4 +1,4 @@
-"""An observed ack counts only if it can have reached its consumer's leader."""
+"""An observed ack, nak or term counts only if it can have reached its consumer's leader."""
 
 import pytest
 from msgspec.structs import replace
@@ -6,8 +6,11 @@ from msgspec.structs import replace
 from natslab.tape.event import Ack, Conn, Deliver, Leader, Link, Server, Snap
 from natslab.tape.ledger.fold import apply_event
 from natslab.tape.ledger.records import Ledger
+from natslab.views import deadletters
 
 NAMES = {"stream": "S", "consumer": "c"}
+GROUP = Snap(what="group", data={**NAMES, "group": "C"})
+SETUP = Link(a="n1", b="n2"), Leader(group="C", leader="n2"), GROUP, Conn(client="w", place="n1")
 DELIVERY = Deliver(**NAMES, seq=1, cseq=1, client="w")
 ACK = Ack(**NAMES, seq=1, cseq=1, verb="ack", client="w", place="n2")
 DOWN, UP, FROZEN = (Server(name="n2", state=state) for state in ("down", "up", "frozen"))
@@ -41,9 +44,21 @@ CASES = {
 
 @pytest.mark.parametrize(("events", "state"), CASES.values(), ids=CASES)
 def test_ack_from_n1_to_a_leader_on_n2(events, state):
-    ledger, group = Ledger(), Snap(what="group", data={**NAMES, "group": "C"})
-    for event in Link(a="n1", b="n2"), Leader(group="C", leader="n2"), group, Conn(client="w", place="n1"):
+    ledger = Ledger()
+    for event in SETUP:
         apply_event(ledger, event)
     for t, event in enumerate([DELIVERY, *events]):
         apply_event(ledger, replace(event, t=event.t or t))
     assert ledger.status(ledger.find("S", "c"), 1) == state
+
+
+@pytest.mark.parametrize(("verb", "wire", "state"), [("nak", "-NAK", "nak"), ("term", "+TERM", "terminated")])
+@pytest.mark.parametrize("faults", [[], [CUT], [FROZEN]])
+def test_a_nak_or_term_counts_only_if_it_can_have_arrived(verb, wire, state, faults):
+    view = deadletters.start(())
+    for t, event in enumerate([*SETUP, DELIVERY, *faults, replace(ACK, verb=verb, wire=wire)]):
+        deadletters.fold(view, replace(event, t=t))
+    assert view.ledger.find("S", "c").cells[1].state == ("flight" if faults else state)
+    assert view.total == (verb == "term" and not faults)
+    deadletters.fold(view, replace(SETTLED, t=20))
+    assert view.total == (verb == "term")

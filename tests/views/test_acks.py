@@ -543,7 +543,8 @@ def test_start_sequence_follows_deliver_policy(shop: Shop, policy: str) -> None:
         for event in kept:
             acks.fold(again, event)
         assert again.consumers["ORDERS/billing"].first == first
-        assert again.totals("ORDERS", "billing").acked + again.totals("ORDERS", "billing").flight == 3
+        totals = again.totals("ORDERS", "billing")
+        assert totals.acked + totals.flight + totals.unknown == 3
 
 
 def test_attempts_are_kept_below_the_ack_floor(shop: Shop) -> None:
@@ -667,8 +668,8 @@ def _delivery_count(event: Snap) -> int:
     return int((event.data.get("delivered") or {}).get("consumer_seq", 0))
 
 
-def test_unknown_start_sequence_only_counts_acks(shop: Shop) -> None:
-    """If neither the start nor a delivery was observed, acks are counted but no message is marked settled."""
+def test_unknown_start_sequence_only_counts_deliveries(shop: Shop) -> None:
+    """If neither the start nor a delivery was observed, no message is marked as settled or acked."""
     shop.publish(5)
     shop.consumer(deliver_policy="new")
     shop.publish(2)
@@ -680,5 +681,5 @@ def test_unknown_start_sequence_only_counts_acks(shop: Shop) -> None:
         acks.fold(state, [e for e in newest if e.what == what][-1])
     mine = state.consumers["ORDERS/billing"]
     assert [state.status(mine, seq) for seq in range(1, 8)] == [""] * 7
-    assert state.totals("ORDERS", "billing").acked == 2
+    assert (state.totals("ORDERS", "billing").acked, state.totals("ORDERS", "billing").unknown) == (0, 2)
     check(acks, state)

@@ -96,8 +96,9 @@ def test_several_exhausted_messages(first, count):
     story = Story(first + count, max_deliver=2)
     if first > 2:
         story.report(first - 1, first - 1)
+        story.deliveries["billing"] = first - 1
     seqs = range(first, first + count)
-    story.deliver(*seqs)
+    story.deliver(*seqs, first)
     story.answer("exhausted", first, attempt=2)
     story.answer("exhausted", *seqs[1:])
     assert story.totals.exhausted == count
@@ -173,6 +174,7 @@ def test_settings_and_a_late_ack(config):
 
 def test_more_attempts_than_rows():
     story = Story(3)
+    story.deliveries["billing"] = story.billing.accounted = 1
     story.deliver(1, attempt=2)
     for attempt in range(3, 9):
         story.rest(0.01 if attempt < 6 else 4)
@@ -267,6 +269,7 @@ def test_many_consumers_become_bands_and_a_count():
 def test_ranges_without_pending_messages_are_collapsed():
     story = Story(900)
     story.report(99, 99)
+    story.deliveries["billing"] = 99
     story.deliver(100, 104, 400, 500)
     story.file(99, 500, [100, 104, 400, 500])
     marks = keyed(story.draw(300))
@@ -277,6 +280,7 @@ def test_ranges_without_pending_messages_are_collapsed():
 def test_columns_shrink_to_fit(pending):
     story = Story(10_020 + pending, max_ack_pending=16)
     story.report(10_020, 10_020)
+    story.deliveries["billing"] = 10_020
     story.deliver(*range(10_021, 10_021 + pending))
     assert story.billing.pending == pending
     story.draw()

@@ -206,7 +206,7 @@ def test_an_earlier_attempt_does_not_expire_the_current_one():
 
 @pytest.mark.parametrize(
     ("verb", "seq", "expected"),
-    [("term", 2, {2: "terminated"}), ("exhausted", 2, {2: "exhausted"}), ("ack", 2, {}), ("term", 4, {})],
+    [("term", 2, {2: "terminated"}), ("exhausted", 2, {2: "exhausted"}), ("ack", 2, {})],
 )
 def test_ack_without_a_known_delivery(verb, seq, expected):
     story = Story()
@@ -261,7 +261,7 @@ def test_pending_messages_beyond_the_cells_become_runs_and_then_a_count(four_cel
     billing = story.billing
     assert (list(billing.cells), billing.runs, billing.unlisted) == ([1, 2, 3, 4], [[5, 7], [10, 10]], 1)
     story.deliver(6)
-    assert (billing.pending, billing.repeats, story.statuses(6)) == (9, 1, ["flight"])
+    assert (billing.pending, billing.seen_repeats, story.statuses(6)) == (9, 1, ["flight"])
     story.answer("ack", 6, 1)
     assert (billing.runs, billing.pending, billing.floor) == ([[5, 5], [7, 7], [10, 10]], 7, 0)
     story.deliver(7)
@@ -373,19 +373,19 @@ def test_deliver_all_starts_at_1():
     assert story.statuses(1, 8) == ["settled", "stored"]
 
 
-def test_a_consumer_whose_start_is_unknown_counts_its_acks():
+def test_a_consumer_whose_past_is_unknown_counts_no_acks():
     story = Story(consumer="")
     story.configs["billing"] = {"deliver_policy": "new"}
     story.report(7, 7, dseq=2, dfloor=2)
-    assert (story.statuses(6, 7, 8), story.totals.acked) == (["", "", "stored"], 2)
+    assert (story.statuses(6, 7, 8), story.totals.acked, story.totals.unknown) == (["", "", "stored"], 0, 2)
 
 
-@pytest.mark.parametrize(("retention", "status", "acked"), [("limits", "", 3), ("workqueue", "settled", 4)])
-def test_settled_messages_that_left_the_stream(retention, status, acked):
+@pytest.mark.parametrize(("retention", "status"), [("limits", ""), ("workqueue", "settled")])
+def test_settled_messages_that_left_the_stream(retention, status):
     story = Story(stream={"retention": retention})
     story.report(4, 4)
     story.drop("acked", 2)
-    assert (story.statuses(1, 2), story.totals.acked) == (["settled", status], acked)
+    assert (story.statuses(1, 2), story.totals.acked) == (["settled", status], 4)
 
 
 def test_a_filter_counts_by_subject_where_subjects_are_known():
@@ -403,7 +403,7 @@ def test_a_filter_counts_deliveries_where_subjects_may_be_missing(retention, sub
     story = Story(4, stream={"retention": retention}, filter_subject="a")
     story.store(*subjects)
     story.report(4, 4, dseq=3)
-    assert story.totals.acked == 3
+    assert (story.totals.acked, story.totals.unknown) == ((2, 0) if subjects else (0, 3))
 
 
 def test_last_per_subject_skips_older_messages():

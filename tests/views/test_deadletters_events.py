@@ -102,3 +102,14 @@ def test_simple_level_keeps_the_newest_letters():
         story.answer(seq, "term")
     marks = simple_marks(deadletters, story.state)
     assert [trail.letter.seq for trail in story.state.trails() if trail.key in marks] == [4, 5, 6]
+
+
+@pytest.mark.parametrize(("size", "status"), [(256, "parked"), (257, "stored")])
+def test_an_equal_start_of_a_long_payload_proves_no_copy(size, status):
+    story = Story()
+    story.emit(Store(stream="JOBS", seq=1, payload=b"x" * 256, size=size))
+    story.answer(1, "term")
+    story.emit(Store(stream="DEAD", seq=1, payload=b"x" * 256, size=size))
+    assert story.statuses == [status]
+    assert story.state.trails()[0].copy.stream == "DEAD"
+    check(deadletters, story.state)

@@ -197,7 +197,7 @@ class Observer:
         if meaning.kind == "pull":
             self._endpoint.mark_listening(again=False)
             if meaning.awaited and not self._shared.injector.exploring:  # its faults withhold frames
-                self.pulls.add_request(meaning.awaited.subject, frame.reply, frame.payload)
+                self.pulls.add_request(frame.subject.decode(errors="replace"), frame.reply, frame.payload)
         elif meaning.kind == "ignored":
             if not self._received.counting:
                 self._send(records.make_ignored_reply_report(self.label, meaning.reference, frame.payload))

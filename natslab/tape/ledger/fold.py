@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from natslab.tape.event import Ack, Conn, Deliver, Drop, Event, Leader, Link, Server, Snap, Store
+from natslab.tape.ledger.outcomes import note_blind_spot, note_removal
 from natslab.tape.ledger.records import MIN_TRACKED, NEW_LIFE, REMOVAL_LAG, Entry, Ledger
 from natslab.tape.ledger.report import apply_report, expect_rollback, remove_purged, restore_passed
 from natslab.tape.ledger.settle import (
@@ -19,6 +20,7 @@ from natslab.tape.ledger.stream import Stream
 
 #: Removal reasons that imply consumers are done with the message; "" means unknown.
 _SETTLED_REASONS = ("acked", "terminated", "no interest", "filter changed", "consumer deleted", "")
+_AFTER_ANSWERS = ("acked", "terminated")  # the reasons for which no consumer can have lost a message
 _REACH_EVENTS = frozenset((Conn, Link, Leader))
 
 
@@ -58,6 +60,7 @@ def _on_server(ledger: Ledger, event: Server) -> None:
     ledger.reach.apply(event)
     for consumer in ledger.consumers.values() if event.state in ("down", "up") else ():
         if consumer.place in ("", event.name):
+            note_blind_spot(ledger, consumer)
             expect_rollback(consumer)
 
 
@@ -100,8 +103,14 @@ def _on_drop(ledger: Ledger, event: Drop) -> None:
         return
     stream = ledger.ensure_stream(event.stream)
     stream.apply_drop(event)
-    if event.why in _SETTLED_REASONS or not event.seq:
-        return
+    if event.seq and event.why not in _SETTLED_REASONS:
+        _remove_cells(ledger, stream, event)
+    for consumer in ledger.of_stream(stream.name) if event.why not in _AFTER_ANSWERS else ():
+        note_removal(ledger, consumer, event.seq, max(event.seq, event.last), event.t)
+
+
+def _remove_cells(ledger: Ledger, stream: Stream, event: Drop) -> None:
+    """Mark the pending or just-assumed-acked cells of the dropped sequences as removed."""
     last = max(event.seq, event.last)
     ledger.entries.append(Entry("removed" if event.why in ("purged", "deleted") else "evicted", stream.name))
     for consumer in ledger.of_stream(stream.name):
@@ -151,7 +160,7 @@ def _on_deliver(ledger: Ledger, event: Deliver) -> None:
 def _on_ack(ledger: Ledger, event: Ack) -> None:
     """Apply an ack event to its consumer, which is created if it is new, and update its `changed` time.
 
-    With ack policy "all", an ack or term also settles the earlier messages. An ack that may not have
+    With ack policy "all", an ack or term also settles the earlier messages. An answer that may not have
     reached the leader settles nothing; the leader's reports show whether it has.
     """
     if event.ignored:
@@ -165,28 +174,31 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
     consumer, verb = ensure_consumer(ledger, event.stream, event.consumer), event.verb
     consumer.changed = max(consumer.changed, event.t)
     cell, reach = consumer.cells.get(event.seq), ledger.reach
+    names = event.stream, event.consumer, event.seq
+    # Without a body, a nak or a term is the leader's own advisory.
     if (
         reach.has_links
-        and verb == "ack"
+        and (verb == "ack" or event.wire)
         and cell
         and cell.waits
         and reach.is_obstructed(event, consumer.reported_at)
     ):
-        cell.acked_attempt, cell.acked_by = event.attempt, event.client
-        if cell.last is not None:
-            cell.last.by, cell.last.wire = event.client, event.wire
-        ledger.entries.append(Entry(verb, event.stream, event.consumer, event.seq))
+        if verb == "ack":
+            cell.acked_attempt, cell.acked_by = event.attempt, event.client
+        if (last := cell.last) is not None and not last.wire.startswith("+TERM"):
+            last.by, last.wire, last.delay, last.reason = event.client, event.wire, event.delay, event.reason
+        ledger.entries.append(Entry(verb if verb == "ack" else "unconfirmed", *names))
         return
     if consumer.ack == "all" and verb in ("ack", "term") and not event.removed:
         if event.seq <= consumer.floor and consumer.awaits_ack(event.seq):  # the server ignores it
-            ledger.entries.append(Entry("needless", event.stream, event.consumer, event.seq))
+            ledger.entries.append(Entry("needless", *names))
             return
         ack_preceding(ledger, consumer, event)
     before = cell and (cell.state, cell.guessed)
     record_ack(ledger, consumer, event)
     if event.removed:
         return
-    entry = Entry(verb, event.stream, event.consumer, event.seq)
+    entry = Entry(verb, *names)
     if cell is not None:
         if verb == "ack" and cell.acked_attempt not in (0, event.attempt):
             entry.earlier = cell.acked_by

@@ -17,6 +17,7 @@ from natslab.tape.ledger.stream import LONG_AGO, Stream
 
 MAX_TRACKED = 5_000  # sequences tracked individually, across all consumers
 MIN_TRACKED = 50  # each consumer may track at least this many
+MAX_CLIENTS = 500  # clients that are listed for each consumer
 MAX_ATTEMPTS = 8  # attempts kept per message
 MAX_RUNS = 2_000  # ranges of pending messages that are not tracked individually
 MAX_GONE = 50  # deleted consumers that are remembered
@@ -79,6 +80,11 @@ class Cell(msgspec.Struct, omit_defaults=True, gc=False):
         """Whether the server is waiting for an ack of this message."""
         return self.state in WAITING
 
+    @property
+    def label(self) -> str:
+        """Its state as far as events support it: "settled" instead of an ack that nobody saw."""
+        return "settled" if self.guessed and self.state == "acked" and not self.acked_attempt else self.state
+
     def find(self, n: int) -> Attempt | None:
         """Return its `n`th delivery; None if that was not seen, or is forgotten."""
         return next((each for each in self.attempts if each.n == n), None) if self.attempts else None
@@ -106,7 +112,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     floor: int = 0
     delivered: int = 0
     dseq: int = 0  # deliveries so far, attempts of all messages
-    repeats: int = 0  # how many of those were redeliveries
+    repeats: int = 0  # how many of those the cells show as redeliveries; `count_outcomes` has the total
     accounted: int = 0  # how many of those an event or the state file accounted for
     cells: dict[int, Cell] = {}
     waiting: int = 0  # number of cells with an ack pending
@@ -120,7 +126,8 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     file_pending: int = 0
     file_consumer_seq: int = 0  # deliveries counted by the state file
     disputed: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
-    clients: dict[str, int] = {}  # client -> deliveries
+    clients: dict[str, int] = {}  # client -> deliveries that have an event
+    has_more_clients: bool = False  # than the MAX_CLIENTS in `clients`
     resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
     changed: float = LONG_AGO  # tape seconds of the newest event about it
     skipped_to: int = 0  # the sequence to which a reset has moved it past unacknowledged messages
@@ -138,6 +145,19 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     has_rolled_back: bool = False
     is_fast: bool = False  # not every delivery and ack has an event
     is_covered: bool = True  # by its ledger's `of`
+    # The evidence for `count_outcomes`, since its creation or latest reset:
+    retired: dict[str, int] = {}  # outcome -> number of messages that have it, but no cell
+    inferred_acks: int = 0  # the acks that followed from the counters while `can_infer_acks` held
+    seen: list[list[int]] = []  # sorted [first, last] ranges of the consumer sequences that have an event
+    seen_firsts: int = 0  # how many of those were first deliveries
+    seen_repeats: int = 0  # and how many were redeliveries
+    reconciled: int = 0  # the deliveries that `pending` covers, by a report that stood in for a state file
+    start: int = 0  # the sequence of its first delivery; 0 = not seen
+    lost: tuple[int, int] | None = None  # the lowest and highest sequence that may have left it unacked
+    recent_floors: list[tuple[float, int]] = []  # when a report lately raised the ack floor, and from where
+    skips_messages: bool = False  # because of a gap in the stream, an earlier filter, or its deliver policy
+    may_redeliver: bool = True  # False while no nak, ack wait or change of leader can have caused that
+    is_watched: bool = True  # natslab has received all of its advisories
 
     @property
     def workers(self) -> list[str]:
@@ -158,6 +178,17 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     def reconstructed(self) -> bool:
         """Whether it is a memory consumer without a state file, known only from events and counters."""
         return self.memory and self.file_read_at < 0
+
+    @property
+    def has_lost_messages(self) -> bool:
+        """Whether a message within the range that it has delivered may have left the stream unacked."""
+        start = self.start or self.first
+        return self.lost is not None and self.lost[0] <= self.delivered and self.lost[1] >= start
+
+    @property
+    def can_infer_acks(self) -> bool:
+        """Whether only an ack can explain a message that is no longer pending and has no other outcome."""
+        return self.is_watched and not self.has_lost_messages
 
     @property
     def settled_to(self) -> int:
@@ -185,10 +216,14 @@ class Consumer(msgspec.Struct, omit_defaults=True):
             return last.ended if last is not None else cell.t
         return self.deadline(cell)
 
+    def certain_state(self, cell: Cell) -> str:
+        """Return a cell's state, or "settled" if it is no longer pending for an unknown reason."""
+        return cell.label if cell.guessed and not self.can_infer_acks else cell.state
+
     def shown(self, cell: Cell, now: float) -> str:
-        """Return a cell's state at tape time `now`: "expired" if it is in flight past its deadline."""
+        """Return a cell's `certain_state` at tape time `now`; "expired" if it is in flight and overdue."""
         if cell.state != "flight":
-            return cell.state
+            return self.certain_state(cell)
         end = self.deadline(cell)
         return "expired" if end is not None and now > end + 0.05 else cell.state
 
@@ -228,12 +263,14 @@ class Entry(msgspec.Struct, array_like=True, gc=False):
     Kinds for a stream: stored, removed (purged or deleted), evicted (for another reason) and gone.
     For a consumer: created, recreated, reset, rolled back, deleted, and ended (with its stream).
     For a message: delivered, redelivered, attributed (to a client, later), shared (with another subscriber),
-    each `Ack.verb`, covered (by a later message's ack), needless (an answer that changes nothing), and void
-    (an ack that was sent after its consumer's deletion).
+    each `Ack.verb`, covered (by a later message's ack), needless (an answer that changes nothing),
+    unconfirmed (a nak, term or +WPI that may not have reached the leader), and void (an ack that was sent
+    after its consumer's deletion). A term can also be the entry of a report that reveals or confirms it.
 
     Attributes
     ----------
     earlier: for an ack, the client that has already acked another delivery of the message; else None.
+    attempt, reason: for a term that a report has revealed or confirmed, the delivery and the client's reason.
     """
 
     kind: str
@@ -241,6 +278,8 @@ class Entry(msgspec.Struct, array_like=True, gc=False):
     consumer: str = ""
     seq: int = 0
     earlier: str | None = None
+    attempt: int = 0
+    reason: str = ""
 
 
 class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
@@ -316,7 +355,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
         """
         cell = consumer.cells.get(seq)
         if cell is not None:
-            return cell.state
+            return consumer.certain_state(cell)
         if any(a <= seq <= b for a, b in consumer.runs):
             return "flight"
         stream = self.streams[consumer.stream]
@@ -331,7 +370,8 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
             return "stored" if stream.holds(seq) else ""
         if not consumer.first:
             return ""
-        if stream.holds(seq) or (stream.retention != "limits" and seq <= stream.last):
+        may_be_lost = consumer.lost is not None and consumer.lost[0] <= seq <= consumer.lost[1]
+        if stream.holds(seq) or (stream.retention != "limits" and seq <= stream.last and not may_be_lost):
             return "settled"
         return ""
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from natslab.tape.event import Snap
+from natslab.tape.event import Ack, Snap
+from natslab.tape.ledger.outcomes import confirm_floor, move_floor
 from natslab.tape.ledger.records import (
     MAX_GONE,
     MAX_TRACKED,
@@ -16,16 +17,20 @@ from natslab.tape.ledger.records import (
     Ledger,
 )
 from natslab.tape.ledger.settle import (
+    ack_preceding,
     add_cell,
+    create_consumer,
     ensure_consumer,
     mark_removed,
     raise_attempt,
+    record_ack,
     set_state,
     settle,
 )
 from natslab.tape.ledger.stream import LAG, LONG_AGO
 from natslab.tape.reports import (
     Advisory,
+    Announcements,
     ConsumerConfig,
     ConsumerReport,
     Reset,
@@ -44,6 +49,8 @@ def apply_report(ledger: Ledger, event: Snap) -> None:
             _on_consumer_report(ledger, event, report)
         case StateFile():
             _on_file_report(ledger, event, report)
+        case Announcements():
+            _on_announcements(ledger, event, report)
         case Reset():
             _on_reset(ledger, event, report)
         case Advisory():
@@ -84,7 +91,10 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
         if old is None or old.changed <= event.t:  # otherwise it has been recreated since
             _forget_consumer(ledger, stream, name, event.t)
         return
+    is_new = ledger.find(stream, name) is None
     consumer = ensure_consumer(ledger, stream, name)
+    if is_new and report.delivered.consumer_seq:
+        consumer.is_watched, consumer.skips_messages = False, True  # its past is not on the tape
     _set_leader(consumer, event.place)
     filters = consumer.filters
     if event.data.get("config"):
@@ -99,7 +109,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if (consumer.reported and consumer.filters != filters) or consumer.max_passed > consumer.delivered:
         consumer.passed = _find_passed(ledger, consumer, report.num_pending)
         consumer.max_passed = max(consumer.max_passed, consumer.passed)
-        ledger.streams[stream].has_new_filter = True
+        ledger.streams[stream].has_new_filter = consumer.skips_messages = True
     consumer.reported = {
         "pending": report.num_ack_pending,
         "redelivered": report.num_redelivered,
@@ -109,6 +119,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     }
     consumer.reported_at, consumer.report_n = event.t, event.n
     consumer.reported_floor, consumer.reported_consumer_seq = floor.stream_seq, delivered.consumer_seq
+    confirm_floor(ledger, consumer)
     if event.t >= consumer.changed:
         consumer.undelivered = report.num_pending
     _check_disputed(ledger, consumer, event.t)
@@ -183,6 +194,7 @@ def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> No
     consumer.push = bool(config.deliver_subject)
     consumer.memory = config.mem_storage or ledger.streams[consumer.stream].memory
     consumer.newest = config.deliver_policy == "last_per_subject"
+    consumer.skips_messages |= consumer.newest
     if config.deliver_policy == "all":
         consumer.first = max(1, consumer.skipped_to)
     elif config.opt_start_seq:
@@ -214,16 +226,16 @@ def _set_position(
     if fresh and (dseq < consumer.dseq or delivered < consumer.delivered):
         _roll_back(ledger, consumer, dseq, delivered)
     consumer.dseq, consumer.delivered = max(consumer.dseq, dseq), max(consumer.delivered, delivered)
-    consumer.floor = floor if fresh or live else max(consumer.floor, floor)
+    move_floor(consumer, floor if fresh or live else max(consumer.floor, floor), t)
     if floor and (consumer.waiting or consumer.runs):
         stream = ledger.streams[consumer.stream]
         for cell in consumer.cells.values():
-            if cell.state not in WAITING or cell.seq > floor:
+            if cell.seq > floor or cell.state not in WAITING:
                 continue
             if stream.retention == "limits" and not stream.holds(cell.seq):
                 mark_removed(consumer, cell, t)
             else:
-                settle(consumer, cell, t, guessed=True)
+                settle(ledger, consumer, cell, t, guessed=True)
         consumer.runs = [[max(a, floor + 1), b] for a, b in consumer.runs if b > floor]
 
 
@@ -240,7 +252,11 @@ def _roll_back(ledger: Ledger, consumer: Consumer, dseq: int, delivered: int) ->
     consumer.first, consumer.skipped_to, consumer.resumes = (
         min(seq, delivered + 1) for seq in (consumer.first, consumer.skipped_to, consumer.resumes)
     )
-    consumer.has_rolled_back = True
+    consumer.has_rolled_back, consumer.reconciled = True, min(consumer.reconciled, dseq)
+    consumer.seen, consumer.seen_firsts, consumer.seen_repeats = [[1, dseq]] if dseq else [], 0, 0
+    consumer.inferred_acks, consumer.is_watched = 0, consumer.is_watched and not dseq
+    if delivered < consumer.evicted or not dseq:  # it is unknown which of the counted outcomes remain
+        consumer.retired, consumer.evicted = {}, min(consumer.evicted, delivered)
     ledger.entries.append(Entry("rolled back", consumer.stream, consumer.name, delivered + 1))
 
 
@@ -248,16 +264,20 @@ def _reconstruct(ledger: Ledger, consumer: Consumer, t: float) -> None:
     """Reconcile the cells of a consumer that has no state file with the server's ack pending count.
 
     If it is 0, settle all pending messages. Otherwise mark purged ones as removed, or add in-flight cells for
-    unobserved deliveries, where that explains the difference exactly.
+    unobserved deliveries, where that explains the difference exactly. Where the events of some deliveries or
+    acks are missing, the rest of the server's count becomes `unlisted`.
     """
+    is_current = t >= consumer.changed
+    if is_current:
+        consumer.unlisted, consumer.reconciled = 0, consumer.reported_consumer_seq
     if not consumer.reported["pending"] and t - consumer.changed > LAG:
         for cell in consumer.cells.values():
             if cell.waits:
-                settle(consumer, cell, t, guessed=True)
+                settle(ledger, consumer, cell, t, guessed=True)
         consumer.runs, consumer.unlisted = [], 0
     missing = consumer.reported["pending"] - consumer.pending
     remove_purged(ledger, consumer, t)
-    if missing > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= MAX_TRACKED:
+    if missing > 0 and is_current and consumer.delivered - consumer.floor <= MAX_TRACKED:
         stream = ledger.streams[consumer.stream]
         between = range(max(consumer.floor, consumer.first - 1) + 1, consumer.delivered + 1)
         rest = [seq for seq in between if seq not in consumer.cells and stream.holds(seq)]
@@ -266,6 +286,19 @@ def _reconstruct(ledger: Ledger, consumer: Consumer, t: float) -> None:
             if (new := add_cell(ledger, consumer, seq)) is not None:
                 new.t, new.guessed = t, True
                 set_state(consumer, new, "flight")
+    if is_current and (consumer.is_fast or consumer.accounted < consumer.dseq):
+        if consumer.is_fast and consumer.pending > consumer.reported["pending"]:  # some were acked unseen
+            _unlist_pending(consumer, 0)
+            consumer.runs = []
+        consumer.unlisted = max(0, consumer.reported["pending"] - consumer.pending)
+        consumer.horizon = consumer.floor
+
+
+def _unlist_pending(consumer: Consumer, horizon: int) -> None:
+    """Delete the pending cells after the sequence `horizon`, because `unlisted` counts them from now on."""
+    for cell in [c for c in consumer.cells.values() if c.seq > horizon and c.waits]:
+        consumer.repeats -= cell.attempt - 1
+        set_state(consumer, consumer.cells.pop(cell.seq), "gone")
 
 
 def remove_purged(ledger: Ledger, consumer: Consumer, t: float) -> None:
@@ -307,8 +340,8 @@ def _on_file_report(ledger: Ledger, event: Snap, report: StateFile) -> None:
     consumer.file_consumer_seq = dseq
     consumer.accounted = max(consumer.accounted, consumer.file_consumer_seq)
     consumer.disputed.clear()
-    for seq in [s for s, c in consumer.cells.items() if s > horizon and c.waits] if left_out else ():
-        set_state(consumer, consumer.cells.pop(seq), "gone")  # now counted in `unlisted`
+    if left_out:
+        _unlist_pending(consumer, horizon)
     _mark_pending(ledger, consumer, event.t, pending, redelivered)
     _close_unlisted(ledger, consumer, event.t, pending, horizon)
     if not left_out and not left_out_again and consumer.max_deliver > 0:
@@ -397,7 +430,8 @@ def _mark_exhausted(
         if seq in pending:
             continue
         if cell is None:
-            new = add_cell(ledger, consumer, seq)
+            # Its advisory counts it too, so only one that natslab may have missed needs a cell from here.
+            new = None if consumer.retired or seq <= consumer.evicted else add_cell(ledger, consumer, seq)
             if new is not None:
                 raise_attempt(consumer, new, _count_attempts(consumer, count))
                 new.t, new.guessed = t, True
@@ -406,7 +440,7 @@ def _mark_exhausted(
             set_state(consumer, cell, "exhausted")
     for seq, cell in consumer.cells.items():
         if cell.state == "exhausted" and seq not in redelivered and t - cell.t >= LAG and cell.guessed:
-            settle(consumer, cell, t, guessed=True)
+            settle(ledger, consumer, cell, t, guessed=True)
 
 
 def _close_cell(ledger: Ledger, consumer: Consumer, cell: Cell, t: float) -> None:
@@ -418,7 +452,7 @@ def _close_cell(ledger: Ledger, consumer: Consumer, cell: Cell, t: float) -> Non
         set_state(consumer, cell, "exhausted")
         cell.guessed = True
     else:
-        settle(consumer, cell, t, guessed=True)
+        settle(ledger, consumer, cell, t, guessed=True)
 
 
 def _check_disputed(ledger: Ledger, consumer: Consumer, t: float) -> None:
@@ -451,11 +485,34 @@ def _count_attempts(consumer: Consumer, count: int) -> int:
     return min(count + 1, consumer.max_deliver) if consumer.max_deliver > 0 else count + 1
 
 
+def _on_announcements(ledger: Ledger, event: Snap, report: Announcements) -> None:
+    """Apply the terms and removals that the server has announced while a consumer was too fast for events."""
+    if (consumer := ledger.find(report.stream, report.consumer)) is None:
+        return
+    consumer.may_redeliver = report.may_redeliver
+    for seq, attempt, reason in report.terms:
+        term = Ack(
+            t=event.t,
+            stream=consumer.stream,
+            consumer=consumer.name,
+            seq=seq,
+            verb="term",
+            attempt=attempt,
+            reason=reason,
+        )
+        if consumer.ack == "all" and not term.removed:
+            ack_preceding(ledger, consumer, term)
+        record_ack(ledger, consumer, term)
+        if not term.removed:
+            ledger.entries.append(Entry("term", consumer.stream, consumer.name, seq, None, attempt, reason))
+
+
 def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
     """Discard a reset consumer's deliveries, except the settled ones before its new position."""
     old, seq = ledger.consumers.get(f"{report.stream}/{report.consumer}"), report.seq
     if old is None or not (old.dseq or old.cells or old.has_rolled_back):  # its state file may come first
         return  # it was recreated instead
+    stream = ledger.streams[old.stream]
     skips = seq > max(old.floor + 1, old.first)  # those messages would look acked
     ledger.consumers[old.key] = replace(
         old,
@@ -470,6 +527,13 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
         changed=max(old.changed, event.t),
         runs=[],
         disputed={},
+        retired={},
+        seen=[],
+        recent_floors=[],
+        evicted=min(old.evicted, seq - 1),
+        lost=None,
+        skips_messages=old.skips_messages or stream.within(seq, stream.last) <= stream.last - seq,
+        **dict.fromkeys(("inferred_acks", "seen_firsts", "seen_repeats", "reconciled", "start"), 0),
         **dict.fromkeys(("dseq", "repeats", "accounted", "waiting", "unlisted", "horizon"), 0),
         **dict.fromkeys(("untracked_redelivered", "file_pending", "file_consumer_seq"), 0),
     )
@@ -504,9 +568,7 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
             and not old.reported_consumer_seq
         ):
             # Without that report it may be an update, which a cluster announces in the same way.
-            since = ledger.streams[stream].last
-            new = Consumer(stream, name, changed=event.t, since=since, is_covered=old.is_covered)
-            ledger.consumers[old.key] = new
+            ledger.consumers[old.key] = replace(create_consumer(ledger, stream, name), changed=event.t)
             ledger.entries.append(Entry("recreated", stream, name))
 
 

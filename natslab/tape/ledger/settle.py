@@ -5,10 +5,13 @@ from __future__ import annotations
 from itertools import islice
 
 from natslab.tape.event import Ack, Deliver
+from natslab.tape.ledger.outcomes import count_delivery, count_retired, evict_cell, is_counted
 from natslab.tape.ledger.records import (
     MAX_ATTEMPTS,
+    MAX_CLIENTS,
     MAX_RUNS,
     MIN_TRACKED,
+    REMOVAL_LAG,
     SETTLED,
     WAITING,
     Attempt,
@@ -19,7 +22,7 @@ from natslab.tape.ledger.records import (
 )
 
 _END = {"ack": "acked", "nak": "nak", "term": "terminated", "expired": "expired"}
-_MAX_CLIENTS = 50
+_END |= {"exhausted": "exhausted", "wpi": "flight"}
 _EVICTED = 16  # cells evicted at a time
 _SHARED_HISTORY = 1_000  # settled cells of all the consumers that no reader looks at closely
 _CROSSING = 0.25  # seconds
@@ -32,12 +35,19 @@ def ensure_consumer(ledger: Ledger, stream: str, name: str) -> Consumer:
     """
     key = f"{stream}/{name}"
     if key not in ledger.consumers:
-        since, is_covered = ledger.ensure_stream(stream).last, ledger.covers(stream, name)
-        ledger.consumers[key] = Consumer(stream=stream, name=name, since=since, is_covered=is_covered)
-        if is_covered:
+        ledger.consumers[key] = create_consumer(ledger, stream, name)
+        if ledger.covers(stream, name):
             ledger.deleted.pop(stream, None)
         ledger.entries.append(Entry("created", stream, name))
     return ledger.consumers[key]
+
+
+def create_consumer(ledger: Ledger, stream: str, name: str) -> Consumer:
+    """Return the record of a new consumer. Its stream is added to the ledger if it is new."""
+    record = ledger.ensure_stream(stream)
+    has_gaps = record.messages <= record.last - record.first
+    is_covered = ledger.covers(stream, name)
+    return Consumer(stream, name, since=record.last, skips_messages=has_gaps, is_covered=is_covered)
 
 
 def set_state(consumer: Consumer, cell: Cell, state: str) -> None:
@@ -65,8 +75,11 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     consumer.dseq = max(consumer.dseq, event.cseq or consumer.dseq + (event.seq > consumer.delivered))
     if not consumer.first and event.cseq == 1:
         consumer.first = event.seq  # earlier messages were never meant for it
-    if event.client and (event.client in consumer.clients or len(consumer.clients) < _MAX_CLIENTS):
+    count_delivery(consumer, event)
+    if event.client and (event.client in consumer.clients or len(consumer.clients) < MAX_CLIENTS):
         consumer.clients[event.client] = consumer.clients.get(event.client, 0) + 1
+    elif event.client:
+        consumer.has_more_clients = True
     cell = consumer.cells.get(event.seq)
     if cell is not None and event.attempt < cell.attempt and event.how == "inferred":
         return
@@ -76,11 +89,11 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     if cell is None:
         counted = consumer.runs and consumer.awaits_ack(event.seq)
         if counted or (stale and consumer.unlisted and event.seq > consumer.horizon):
-            consumer.repeats += event.attempt > 1
             return
+        if consumer.unlisted and consumer.file_read_at < 0 and event.cseq <= consumer.reported_consumer_seq:
+            consumer.unlisted -= 1  # the report has counted it
         cell = add_cell(ledger, consumer, event.seq)
         if cell is None:
-            consumer.repeats += event.attempt > 1
             if not stale:
                 consumer.accounted += 1
                 _add_to_runs(consumer, event.seq)
@@ -95,10 +108,10 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
             # A redelivery implies that the previous attempt timed out.
             wait = consumer.wait(previous.n)
             previous.end, previous.ended = "expired", min(event.t, previous.since + wait)
-            # The wait begins a little before the receipt.
-            previous.is_overdue = (
-                bool(consumer.reported) and not cell.acked_attempt and event.t - previous.since >= 0.9 * wait
-            )
+            is_due = event.t - previous.since >= 0.9 * wait  # the wait begins a little before the receipt
+            previous.is_overdue = bool(consumer.reported) and not cell.acked_attempt and is_due
+            if previous.wire.startswith("-NAK") and not is_due:
+                previous.end = "nak"  # it was unconfirmed, but has arrived
         consumer.accounted += event.cseq > consumer.file_consumer_seq or not event.cseq
         attempt = Attempt(n=event.attempt, t=event.t, inferred=event.how == "inferred")
         cell.attempts = [*cell.attempts[-MAX_ATTEMPTS + 1 :], attempt]
@@ -140,19 +153,10 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
     A finished message leaves `runs`. Only a term or exhaustion adds a missing cell. A cell that was
     seen to finish is left alone, except that an exhaustion overrides anything but a term.
     """
-    is_final = consumer.runs and event.verb in ("ack", "term", "exhausted")
-    if is_final and _remove_from_runs(consumer, event.seq) and event.verb != "exhausted":
-        _advance_floor(consumer)
-        return
-    cell = consumer.cells.get(event.seq)
+    end = "removed" if event.removed else _END[event.verb]
+    cell = consumer.cells.get(event.seq) or _add_answered_cell(ledger, consumer, event.seq, end)
     if cell is None:
-        if event.verb not in ("term", "exhausted") or event.seq > consumer.delivered:
-            return
-        cell = add_cell(ledger, consumer, event.seq)
-        if cell is None:
-            return
-        set_state(consumer, cell, "acked")
-        cell.guessed = True
+        return
     if not cell.waits and not cell.guessed and not (event.verb == "exhausted" and cell.state != "terminated"):
         return  # the server is done with it
     cell.t = max(cell.t, event.t)
@@ -170,7 +174,6 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
         cell.guessed = False
         consumer.disputed.pop(event.seq, None)
         return
-    end = "removed" if event.removed else _END[event.verb]
     if event.verb == "expired" and (cell.state != "flight" or event.attempt < cell.attempt):
         return
     if last is not None and (not last.end or end != "expired"):
@@ -186,27 +189,55 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
         _advance_floor(consumer)
 
 
+def _add_answered_cell(ledger: Ledger, consumer: Consumer, seq: int, end: str) -> Cell | None:
+    """Take a message without a cell that has reached the state `end` out of the pending ones.
+
+    Return a new cell for it, unless it is acked or there is no room. Its outcome is then only counted.
+    """
+    if end in WAITING or consumer.ack == "none":
+        return None
+    was_pending = _remove_from_runs(consumer, seq)
+    if not was_pending and consumer.unlisted and consumer.horizon < seq <= consumer.delivered:
+        was_pending, consumer.unlisted = True, consumer.unlisted - 1
+    if not was_pending and (end == "acked" or is_counted(ledger, consumer, seq)):
+        return None
+    if end == "acked" or (cell := add_cell(ledger, consumer, seq)) is None:
+        count_retired(consumer, end)
+        consumer.evicted = max(consumer.evicted, min(seq, consumer.delivered))
+        if end != "exhausted":
+            _advance_floor(consumer)
+        return None
+    cell.state, cell.guessed = "acked", True
+    return cell
+
+
 def ack_preceding(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
     """Settle all pending messages before the acked one and raise the floor, for ack policy "all".
 
-    Sequences up to the acked one are also removed from `consumer.runs`.
+    The earlier sequences in `consumer.runs` are counted as acked, and leave it.
     """
-    for seq in sorted(consumer.cells):
-        if seq >= event.seq:
-            break
-        cell = consumer.cells[seq]
+    for seq, cell in _list_open_before(consumer, event.seq):
         if cell.waits:
-            settle(consumer, cell, event.t, guessed=False)
+            settle(ledger, consumer, cell, event.t, guessed=False)
             ledger.entries.append(Entry("covered", consumer.stream, consumer.name, seq))
-    for run in list(consumer.runs):
-        if run[0] <= event.seq:
-            consumer.runs.remove(run)
-            if run[1] > event.seq:
-                consumer.runs.insert(0, [event.seq + 1, run[1]])
+        elif cell.label == "settled" and event.t - cell.t < REMOVAL_LAG:
+            cell.guessed = False  # the report of this ack came first
+    covered = sum(min(b, event.seq - 1) - a + 1 for a, b in consumer.runs if a < event.seq)
+    count_retired(consumer, "acked", covered)
+    consumer.runs = [[max(a, event.seq), b] for a, b in consumer.runs if b >= event.seq]
     consumer.floor = max(consumer.floor, min(event.seq, consumer.delivered))
 
 
-def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
+def _list_open_before(consumer: Consumer, end: int) -> list[tuple[int, Cell]]:
+    """Return the pending cells and those with an inferred outcome before sequence `end`, in order."""
+    cells = consumer.cells
+    # A report of this ack may have raised the floor already.
+    floor = consumer.floor if consumer.floor < end else 0
+    seqs = range(floor + 1, end) if end - floor < len(cells) else sorted(cells)
+    return [(s, cell) for s in seqs if s < end and (cell := cells.get(s)) and (cell.waits or cell.guessed)]
+
+
+def settle(ledger: Ledger, consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
     """Mark a cell as acked at time `t`, or as terminated if `guessed` and a +TERM was seen for it.
 
     No ack is guessed for a message that is known to have left its stream without one.
@@ -220,6 +251,11 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
     end = (
         "terminated" if guessed and cell.last is not None and cell.last.wire.startswith("+TERM") else "acked"
     )
+    if end == "terminated":
+        reason = cell.attempts[-1].reason
+        ledger.entries.append(
+            Entry("term", consumer.stream, consumer.name, cell.seq, None, cell.attempt, reason)
+        )
     set_state(consumer, cell, end)
     cell.guessed, cell.t = guessed, max(cell.t, t)
     if cell.last is not None and not cell.last.end:
@@ -229,13 +265,19 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
 def mark_removed(consumer: Consumer, cell: Cell, t: float) -> None:
     """Mark a cell and its open or acked attempt as removed: the message left the stream unacked at `t`.
 
-    Also update the consumer's pending count, and drop the sequence from its `disputed`.
+    While a consumer's acks are not observed, the cell is only marked as no longer pending. Also update the
+    consumer's pending count, and drop the sequence from its `disputed`.
     """
+    consumer.disputed.pop(cell.seq, None)
+    if consumer.is_fast:
+        set_state(consumer, cell, "acked")
+        low, high = consumer.lost or (cell.seq, cell.seq)
+        cell.guessed, consumer.lost = True, (min(low, cell.seq), max(high, cell.seq))
+        return
     set_state(consumer, cell, "removed")
     cell.guessed, cell.has_left, cell.t = False, True, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
         cell.last.end, cell.last.ended = "removed", t
-    consumer.disputed.pop(cell.seq, None)
 
 
 def _advance_floor(consumer: Consumer) -> None:
@@ -278,10 +320,10 @@ def add_cell(ledger: Ledger, consumer: Consumer, seq: int) -> Cell | None:
     is_full = len(cells) >= limit
     if ended and (is_full or ended >= history):
         # Several go at once, which saves searches and shrinks the history after a burst of acks.
-        old = (s for s, c in cells.items() if c.state in SETTLED or (c.state == "exhausted" and not is_drawn))
+        old = (c for c in cells.values() if c.state in SETTLED or (c.state == "exhausted" and not is_drawn))
         for each in list(islice(old, 1 if is_full else ended - history + _EVICTED)):
-            del cells[each]
-            consumer.evicted, is_full = max(consumer.evicted, each), False
+            evict_cell(consumer, each)
+            is_full = False
     if is_full:
         return None
     cell = consumer.cells[seq] = Cell(seq=seq, state="new")

@@ -172,6 +172,8 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
     record, entries = context.find_record(event.stream, event.consumer), context.ledger.entries
     if not entries or entries[-1].seq != event.seq or event.client == SKIPPED_WAIT:
         return
+    if entries[-1].kind == "unconfirmed":
+        return
     cell = record.cells.get(event.seq) or records.Cell(event.seq)
     attempts = cell.attempts or [records.Attempt(event.attempt, event.t, event.client, inferred=True)]
     observation, last = _describe("acked", event), attempts[-1]

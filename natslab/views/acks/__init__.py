@@ -14,7 +14,7 @@ For lessons:
     c.cells[7].attempts[0].client   "w1"        the client that received the first delivery
     c.clients                       {"w1": 9}   deliveries per client that shares the consumer
     state.totals("ORDERS", "billing")           flight, retry, stored, redelivered, acked, terminated,
-                                                exhausted; .ack_pending = flight + retry
+                                                exhausted, removed, unknown; .ack_pending = flight + retry
 """
 
 from natslab.tape.ledger.records import Attempt, Cell, Consumer

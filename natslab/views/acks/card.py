@@ -9,6 +9,7 @@ from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
 from natslab.tape.ledger.records import Attempt, Consumer
+from natslab.views._consumer_rows import is_excluded
 from natslab.views.acks import analysis
 from natslab.views.acks.lanes import ack_actions
 from natslab.views.acks.state import State
@@ -131,8 +132,16 @@ class Card:
         if status == "stored":
             return f"The message is pending: {name} has not delivered it yet."
         if status == "settled":
-            return f"The message is at or below {name}’s ack floor. Its ack was not observed."
-        return f"{name} does not deliver this message."
+            return f"No longer pending at {name}; its deliveries are not recorded."
+        if status == "flight":
+            return f"Ack pending at {name}; its deliveries are not recorded."
+        if is_excluded(self.state, self.consumer, self.seq):
+            return f"{name} does not deliver this message."
+        if self.seq > self.consumer.delivered and not self.state.streams[self.consumer.stream].holds(
+            self.seq
+        ):
+            return f"The message is not in the stream, so {name} will not deliver it."
+        return f"natslab does not know whether this message was for {name}."
 
     # --- the timeline ----------------------------------------------------------------------------
 
@@ -266,6 +275,8 @@ class Card:
         if a.end == "terminated":
             reason = f": {short_name(a.reason, 24)}" if a.reason else ""
             return f"+TERM{by}{reason} {at}"
+        if self.cell is not None and self.consumer.certain_state(self.cell) == "settled":
+            return f"no longer pending {at}"
         return f"+ACK{by} {at}" if self.consumer.ack != "none" else at
 
     # --- the subject -----------------------------------------------------------------------------

@@ -15,7 +15,7 @@ from natslab.tape.ledger.records import SETTLED, Attempt, Cell, Consumer
 from natslab.views.acks import analysis, margin
 from natslab.views.acks.mosaic import draw_bars
 from natslab.views.acks.plan import GRID, LEFT, MAX_ROWS, Plan, count_attempt_rows
-from natslab.views.acks.state import State, compute_totals
+from natslab.views.acks.state import State, compute_totals, find_drawn_state
 from natslab.views.acks.summary import (
     STATE_LABELS,
     format_attempt,
@@ -223,14 +223,15 @@ class Lanes:
         pen.label("name", 24, y, consumer.name, f"{size} w6", max_width=84)
         if clients:
             shared = len(clients) > 1
-            title += f" It delivers to {', '.join(short_name(client) for client in clients[:6])}" + (
+            listed = ", ".join(map(short_name, clients[:6])) + " and others" * (len(clients) > 6)
+            title += f" It delivers to {listed}" + (
                 ". These clients share the consumer, so each message goes to only one of them."
                 if shared
                 else "."
             )
             text = ("shared: " if shared else "to ") + ", ".join(clients)
             if shared and text_width(text, "t11") > 88:
-                text = f"shared by {len(clients)}"
+                text = f"shared by {len(clients)}{'+' * consumer.has_more_clients}"
             if consumer not in self.plan.bands:
                 # Above the cells, the settled area is empty up to the ack floor line.
                 free = self.plan.edge(consumer.floor) - 32 if self.plan.how == "cells" else 0
@@ -449,14 +450,15 @@ class Lanes:
         key = self.key(consumer, seq)
         self.places[key] = (x, y)
         below = seq <= consumer.floor
-        status = (
-            consumer.shown(cell, self.state.now) if cell is not None else self.state.status(consumer, seq)
-        )
+        status = find_drawn_state(self.state, consumer, seq)
         level = self.time_left(consumer, cell, status) if cell is not None else None
-        small = status in ("settled", *SETTLED) and below
+        small = status in SETTLED and below
+        glyph = "unseen" if status == "settled" else status
+        if cell is not None and status == "nak" and consumer.last_chance(cell):
+            glyph = "exhausted"  # it will not come again
         # The renderer draws a ring around the mark, so the signs beside it stay outside the group.
         parts, side = (
-            glyphs.message(key, status, x, y, r, level=level, small=small),
+            glyphs.message(key, glyph, x, y, r, level=level, small=small),
             self.side_key(consumer, seq),
         )
         marks: list[Mark] = [m for m in parts if not isinstance(m, Text)]
@@ -499,12 +501,13 @@ class Lanes:
         end = consumer.deadline(cell)
         if status == "flight" and end is not None:
             text += f", {format_elapsed(end - self.state.now)} left"
-        if status == "nak" and last is not None and last.delay:
+        if status == "nak" and last is not None and last.delay and not consumer.last_chance(cell):
             text += f", redelivery in {format_elapsed(last.ended + last.delay - self.state.now)}"
         if status == "expired":
             text += " (≈ inferred, because the server does not report ack timeouts)"
         if status == "exhausted":
-            text += "; it remains in the stream but will not be redelivered"
+            is_kept = self.plan.stream.holds(seq)
+            text += f"; it {'remains in the stream but ' * is_kept}will not be redelivered"
         if last is not None and last.reason:
             text += f" ({short_name(last.reason, 60)})"
         return text + "."
@@ -547,7 +550,7 @@ class Lanes:
             if cell is None or not cell.waits:
                 continue
             status = consumer.shown(cell, now)
-            due = consumer.due(cell)
+            due = None if status == "nak" and consumer.last_chance(cell) else consumer.due(cell)
             x, y = self.places[self.key(consumer, seq)]
             label_key = f"{self.key(consumer, seq)}/left"
             if not expanded and cell.attempt > 1:
@@ -720,12 +723,13 @@ class Lanes:
                 continue
             x, key = column.middle, f"gap/{column.a}@{consumer.name}"
             middle = (column.a + column.b) // 2
-            status = self.state.status(consumer, middle)
-            ink = {"stored": "stored", "settled": "done", "acked": "done"}.get(status, "line")
+            status = find_drawn_state(self.state, consumer, middle)
+            ink = {"stored": "stored", "acked": "done"}.get(status, "line")
             d = "".join(f"M{px(x + dx - 0.01)} {px(y)}H{px(x + dx + 0.01)}" for dx in (-6, 0, 6))
             text = STATE_LABELS.get(status, "removed, or not for this consumer")
             title = (
-                f"{format_int(column.a)} to {format_int(column.b)} for {short_name(consumer.name)}: {text}."
+                f"{format_int(column.a)} to {format_int(column.b)} for {short_name(consumer.name)}. "
+                f"Message {format_int(middle)}: {text}."
             )
             marks.append(path(key, d, f"edge {ink} none round", 3.4, title=title))
         return marks

@@ -10,18 +10,18 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.text import short_name
 from natslab.tape.ledger.records import Consumer
 from natslab.views.acks.plan import Plan
-from natslab.views.acks.state import State
+from natslab.views.acks.state import State, has_only_acks_without_cells
 
 #: Bar segments from bottom to top: finished, failing, in flight, undelivered.
-ORDER = ("done", "line", "dead", "retry", "flight", "stored")
+ORDER = ("done", "line", "ink3", "dead", "retry", "flight", "stored")
 _CATEGORY = {
-    "acked": "done", "removed": "line", "settled": "done", "terminated": "dead", "exhausted": "dead",
+    "acked": "done", "removed": "line", "settled": "ink3", "terminated": "dead", "exhausted": "dead",
     "nak": "retry", "expired": "retry", "flight": "flight", "stored": "stored",
 }  # fmt: skip
 LABELS = {
-    "done": "acked", "line": "removed from the stream", "dead": ("terminated or "
-"at max_deliver"), "retry": "awaiting redelivery",
-    "flight": "ack pending", "stored": "pending",
+    "done": "acked", "line": "removed from the stream", "ink3": "no longer pending",
+    "dead": "terminated or at max_deliver", "retry": "awaiting redelivery", "flight": "ack pending",
+    "stored": "pending",
 }  # fmt: skip
 
 
@@ -34,7 +34,8 @@ def count_columns(state: State, plan: Plan, consumer: Consumer) -> list[dict[str
     for seq, cell in consumer.cells.items():
         i = bisect.bisect_right(starts, seq) - 1
         if i >= 0 and seq <= columns[i].b:
-            counts[i][_CATEGORY[consumer.shown(cell, state.now)]] += 1
+            is_spent = cell.state == "nak" and consumer.last_chance(cell)
+            counts[i]["dead" if is_spent else _CATEGORY[consumer.shown(cell, state.now)]] += 1
             tracked[i] += seq <= consumer.delivered
     for a, b in consumer.runs:
         for i in range(max(0, bisect.bisect_right(starts, a) - 1), bisect.bisect_right(starts, b)):
@@ -51,18 +52,20 @@ def count_columns(state: State, plan: Plan, consumer: Consumer) -> list[dict[str
                 counts[i]["flight"] += share
                 tracked[i] += share
                 left, rest = left - share, rest - part
+    finished = "done" if has_only_acks_without_cells(state, consumer) and not consumer.resumes else "ink3"
     for i, c in enumerate(columns):
-        a = max(c.a, consumer.first)
+        a = max(c.a, consumer.start or consumer.first)
         if consumer.filters or consumer.newest or not consumer.first:
             for seq in range(a, c.b + 1) if c.b - a < 5_000 else ():
                 status = state.status(consumer, seq)
                 if status in ("settled", "stored") and seq not in consumer.cells:
-                    counts[i][_CATEGORY[status]] += 1
+                    counts[i][finished if status == "settled" else "stored"] += 1
             continue
         last = min(c.b, consumer.delivered)
         if last >= a:
-            present = stream.within(a, last) if stream.retention == "limits" else last - a + 1
-            counts[i]["done"] += max(0, present - tracked[i])
+            is_unbroken = not (consumer.skips_messages or consumer.has_lost_messages)
+            present = last - a + 1 if is_unbroken and stream.retention != "limits" else stream.within(a, last)
+            counts[i][finished] += max(0, present - tracked[i])
         counts[i]["stored"] += stream.within(max(a, consumer.delivered + 1), c.b)
     return counts
 

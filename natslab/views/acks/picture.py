@@ -117,23 +117,27 @@ def _draw_other_stream(state: State, width: int, name: str, y: float) -> Mark:
 def legend(state: State, plan: Plan) -> list[Legend]:
     """Return a legend entry for each message state present, counted over the drawn consumers."""
     totals = [compute_totals(state, c) for c in [*plan.lanes, *plan.bands]]
-    inferred = naks = 0
+    inferred = naks = spent = 0
     for consumer in [*plan.lanes, *plan.bands]:
         inferred += sum(consumer.shown(cell, state.now) == "expired" for cell in unsettled_cells(consumer))
+        spent += sum(cell.state == "nak" and consumer.last_chance(cell) for cell in unsettled_cells(consumer))
     if plan.expanded is not None and plan.how == "cells":
         for cell in plan.expanded.cells.values():
             if cell.seq > plan.expanded.floor:
                 inferred += sum(a.end == "expired" and a.n < cell.attempt for a in cell.attempts)
                 naks += sum(a.end == "nak" and a.n < cell.attempt for a in cell.attempts)
     # Earlier attempts are triangles too, so they need an entry even if no retry is pending.
-    retry = sum(t.retry for t in totals) or naks or inferred
+    retry = sum(t.retry for t in totals) - spent or naks or inferred
+    unknown = "no longer pending" + ", at most" * any(t.unknown and not t.is_exact for t in totals)
     entries = [
         Legend("done fill", "tick", "acked", sum(t.acked for t in totals)),
         Legend("flight fill", "half", "ack pending", sum(t.flight for t in totals)),
         Legend("retry fill", "triangle", "nak or timeout", retry),
         Legend("dead fill", "cross", "terminated", sum(t.terminated for t in totals)),
         Legend("dead fill", "square", "reached max_deliver", sum(t.exhausted for t in totals)),
+        Legend("dead fill", "square", "nak of the last delivery", spent),
         Legend("line fill", "circle", "removed", sum(t.removed for t in totals)),
+        Legend("ink3 edge none", "ring", unknown, sum(t.unknown for t in totals)),
         Legend("stored edge none", "ring", "pending", sum(t.stored for t in totals)),
         Legend("retry fill inferred", "triangle", "≈ inferred", inferred),
     ]

@@ -7,6 +7,7 @@ from collections import Counter
 import msgspec
 
 from natslab.tape.ledger.cache import per_render
+from natslab.tape.ledger.outcomes import count_outcomes
 from natslab.tape.ledger.records import MAX_TRACKED, SETTLED, Cell, Consumer, Ledger
 from natslab.tape.ledger.stream import Stream
 from natslab.views._change import Change
@@ -16,7 +17,11 @@ IDLE_AFTER = 1.5  # seconds without events after which counters and cells must a
 
 
 class Totals(msgspec.Struct):
-    """A consumer's message counts by state, computed from its cells to compare with the server's."""
+    """A consumer's message counts by state. The outcomes are those since its creation or latest reset.
+
+    `unknown` counts the delivered messages that are no longer pending for an unknown reason. It is an upper
+    bound unless `is_exact`.
+    """
 
     flight: int
     retry: int
@@ -26,6 +31,8 @@ class Totals(msgspec.Struct):
     terminated: int
     exhausted: int
     removed: int = 0
+    unknown: int = 0
+    is_exact: bool = True
 
     @property
     def ack_pending(self) -> int:
@@ -73,7 +80,10 @@ class State(ViewState, kw_only=True):
         return [each for each in self.consumers.values() if each.stream == stream]
 
     def status(self, consumer: Consumer, seq: int) -> str:
-        """Return a message's status at a consumer: a cell state, "stored", "settled", or "" for none."""
+        """Return a message's status at a consumer: a cell state, "stored", "settled", or "" for none.
+
+        A "settled" message is no longer pending, but its own outcome is unknown.
+        """
         return self.ledger.status(consumer, seq)
 
     def stored(self, consumer: Consumer) -> int:
@@ -94,7 +104,7 @@ def unsettled_cells(consumer: Consumer) -> list[Cell]:
 @per_render
 def compute_totals(state: State, consumer: Consumer) -> Totals:
     """Return a consumer's message counts by state at `state.now`, counting each message once."""
-    count = Counter([cell.state for cell in consumer.cells.values() if cell.state in SETTLED])
+    count, outcomes = Counter[str](), count_outcomes(state.ledger, consumer)
     redelivered, given_up = consumer.untracked_redelivered, 0
     for cell in unsettled_cells(consumer):
         count[consumer.shown(cell, state.now)] += 1
@@ -109,47 +119,31 @@ def compute_totals(state: State, consumer: Consumer) -> Totals:
         retry=count["nak"] + count["expired"],
         stored=state.stored(consumer),
         redelivered=redelivered,
-        acked=count["acked"] + count_untracked_settled(state, consumer),
-        terminated=count["terminated"],
-        exhausted=count["exhausted"],
-        removed=count["removed"],
+        acked=outcomes.acked,
+        terminated=outcomes.terminated,
+        exhausted=outcomes.exhausted,
+        removed=outcomes.removed,
+        unknown=outcomes.unknown,
+        is_exact=outcomes.is_exact,
     )
 
 
 @per_render
-def count_untracked_settled(state: State, consumer: Consumer) -> int:
-    """Return the number of messages that the consumer has settled and that have no cell."""
-    stream = state.streams[consumer.stream]
-    a, b = max(consumer.first, 1), consumer.delivered
-    cells = sum(1 for s in consumer.cells if a <= s <= b)
-    runs = consumer.pending - consumer.waiting
-    has_gaps = consumer.newest or consumer.passed or not consumer.first
-    if has_gaps or (consumer.filters and not _all_subjects_known(stream, a, b)):
-        # Only the number of delivered messages is known, not their sequences.
-        return max(0, consumer.dseq - consumer.repeats - len(consumer.cells) - runs)
-    if consumer.filters:
-        return sum(
-            1
-            for s, subject in stream.subjects.items()
-            if a <= s <= b and s not in consumer.cells and consumer.wants(subject) and stream.holds(s)
-        ) - (runs if runs else 0)
-    present = stream.within(a, b) + (0 if stream.retention == "limits" else b - a + 1 - stream.within(a, b))
-    lost = (
-        0
-        if stream.retention != "limits"
-        else sum(1 for s in consumer.cells if a <= s <= b and not stream.holds(s))
+def has_only_acks_without_cells(state: State, consumer: Consumer) -> bool:
+    """Return whether the counts show that every finished message without a cell was acked."""
+    has_other_ends = any(count for outcome, count in consumer.retired.items() if outcome != "acked")
+    return not (has_other_ends or compute_totals(state, consumer).unknown or consumer.unlisted)
+
+
+def find_drawn_state(state: State, consumer: Consumer, seq: int) -> str:
+    """Return a message's status at `state.now`, with "acked" for a settled one if the counts prove that."""
+    if (cell := consumer.cells.get(seq)) is not None:
+        return consumer.shown(cell, state.now)
+    status = state.status(consumer, seq)
+    is_acked = (
+        status == "settled" and seq >= consumer.resumes and has_only_acks_without_cells(state, consumer)
     )
-    return max(0, present + lost - cells - runs)
-
-
-def _all_subjects_known(stream: Stream, a: int, b: int) -> bool:
-    """Return whether the subject of every stored message from `a` to `b` is known.
-
-    Always False unless the stream has limits retention.
-    """
-    if stream.retention != "limits" or sum(a <= s <= b for s in stream.subjects) < stream.within(a, b):
-        return False
-    return sum(1 for s in stream.subjects if a <= s <= b and stream.holds(s)) == stream.within(a, b)
+    return "acked" if is_acked else status
 
 
 def start(of: tuple[str, ...] = ()) -> State:

@@ -6,6 +6,7 @@ from natslab._util.text import command, format_elapsed, format_int, join_names, 
 from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.ledger.records import Cell, Consumer
+from natslab.tape.ledger.stream import Stream
 from natslab.views._contract import (
     Table,
     advise_missing_stream,
@@ -16,6 +17,8 @@ from natslab.views.acks import analysis
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import State, Totals, compute_totals, unsettled_cells
 
+MAX_LISTED_CLIENTS = 50
+
 STATE_LABELS = {
     "flight": "ack pending",
     "nak": "nak, awaiting redelivery",
@@ -25,7 +28,7 @@ STATE_LABELS = {
     "removed": "removed from the stream",
     "exhausted": "reached max_deliver",
     "stored": "pending",
-    "settled": "acked",
+    "settled": "no longer pending",
 }
 #: Saved notebooks compare the headline and the table, so these keep their own name for a counter.
 _TEXT_COUNTERS = {**analysis.COUNTERS, "stored": "unprocessed"}
@@ -99,8 +102,9 @@ def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | Non
         attempts = "all delivery attempts"
     it, stays = ("it", "it remains") if single else ("them", "they remain")
     lead = f"{format_messages(seqs)} used {attempts}"
+    is_kept = all(map(state.streams[consumer.stream].holds, seqs))
     sentence = first_fitting(
-        f"{lead}: {stays} in the stream, but {name} will not redeliver {it}.",
+        *[f"{lead}: {stays} in the stream, but {name} will not redeliver {it}."] * is_kept,
         f"{lead}, so {name} will not redeliver {it}.",
         f"{lead} on {name}.",
     )
@@ -144,6 +148,8 @@ def _describe_stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
         lead = f"{format_messages(seqs)} used {attempts} without an ack"
         sentence = first_fitting(f"{lead}; {outcome}", f"{lead}.")
         return sentence, "" if sentence.endswith(outcome) else outcome
+    cells = [c for c in cells if not consumer.last_chance(c)]
+    seqs, single = [c.seq for c in cells], len(cells) == 1
     timed_out = any(consumer.shown(c, state.now) == "expired" for c in cells)
     return (
         f"{format_messages(seqs)} {'is' if single else 'are'} due for redelivery, but {name} last reported "
@@ -201,6 +207,7 @@ def _describe_deadline(state: State, consumers: list[Consumer], timed: bool) -> 
 
 def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> tuple[str, str]:
     """Return (headline, note) for consumers without problems: acks pending, nothing delivered, or done."""
+    consumers = [*consumers, *plan.more]  # the sentences are about those that are not drawn, too
     waiting = [c for c in consumers if c.pending]
     if waiting:
         parts = [f"{short_name(c.name)} is waiting for {pluralize(c.pending, 'ack')}" for c in waiting]
@@ -227,25 +234,13 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
         )
         if present
     ]
-    done = " or ".join(ends) or "acked"
+    is_unknown = any(t.unknown for _, t in totals)
+    done, all_done = (f"{verb} {' or '.join(ends) or 'acked'}" for verb in ("was", "were"))
+    if is_unknown or not (ends or exhausted):
+        done, all_done = "is no longer pending", "are no longer pending"
     backlogged = [(c, t) for c, t in totals if t.stored]
-    fresh = [c for c in consumers if not c.dseq and not c.cells]
-    if fresh and len(fresh) == len(consumers):
-        first = consumers[0]
-        stream = short_name(first.stream)
-        held = plan.stream.messages
-        # With a filter, not all of them belong to the consumer.
-        quantity = pluralize(held, "message") if any(t.stored == held for _, t in totals) else "messages"
-        owner = short_name(first.name)
-        fetch = command("%js consumer next", first.stream, first.name)
-        hint = (
-            "Delivery starts as soon as a client subscribes." if first.push else f"To fetch messages: {fetch}"
-        )
-        return (
-            f"{stream} has {quantity}, but "
-            f"{f'{owner} has not' if len(consumers) == 1 else 'no consumer has'} delivered any yet.",
-            _explain_no_match(consumers, totals) or hint,
-        )
+    if not any(c.dseq or c.cells for c in consumers):
+        return _describe_unused(plan.stream, totals)
     names = sorted((short_name(c.name) for c in consumers), key=natural_key)
     owner = join_names(names) if len(names) <= 3 else "the consumers"
     if len(owner) > 45:
@@ -253,35 +248,58 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
     if all(c.ack == "none" for c in consumers):
         sentence = f"No acks are required by {owner}, so a message is done as soon as it is delivered."
     elif exhausted:
-        seqs = analysis.exhausted_seqs(exhausted[0])
-        sentence = (
-            f"{format_messages(seqs)} reached max_deliver on {short_name(exhausted[0].name)}; all "
-            f"other delivered messages were {done}."
-        )
+        seqs, count = analysis.exhausted_seqs(exhausted[0]), compute_totals(state, exhausted[0]).exhausted
+        messages = format_messages(seqs) if len(seqs) == count else pluralize(count, "message")
+        rest = f"; all other delivered messages {all_done}" if len(exhausted) == 1 else ""
+        sentence = f"{messages} reached max_deliver on {short_name(exhausted[0].name)}{rest}."
     else:
-        sentence = f"Every message delivered by {owner} was {done}."
+        sentence = f"Every message delivered by {owner} {done}."
     notes = [
         f"{pluralize(t.stored, 'message is', 'messages are')} waiting for {short_name(c.name)}"
         for c, t in backlogged[:2]
     ]
     note = f"{join_names(notes)}." if notes else "No messages are waiting."
+    if is_unknown:
+        note = f"natslab could not see which of them were acked. {note}"
     return sentence, note
 
 
-def _explain_no_match(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]]) -> str:
-    """Return a sentence on why a fetch would get nothing, if the server agrees; otherwise ""."""
-    if any(t.stored for _, t in totals) or any(c.reported.get("stored", 1) for c in consumers):
-        return ""
+def _describe_unused(stream: Stream, totals: list[tuple[Consumer, Totals]]) -> tuple[str, str]:
+    """Return (headline, note) for consumers that have delivered nothing."""
+    first, name = totals[0][0], short_name(stream.name)
+    owner = f"{short_name(first.name)} has not" if len(totals) == 1 else "no consumer has"
+    if not stream.messages:
+        return (
+            f"{name} is empty, and {owner} delivered any message.",
+            "Messages appear here when you publish them.",
+        )
+    # With a filter, not all of them belong to the consumer.
+    is_all = any(t.stored == stream.messages for _, t in totals)
+    headline = f"{name} has {pluralize(stream.messages, 'message') if is_all else 'messages'}, but {owner} "
+    headline += "delivered any yet."
+    if not any(t.stored or c.reported.get("stored", 1) for c, t in totals):
+        return headline, _explain_no_match(stream, [c for c, _ in totals])
+    if first.paused:
+        return headline, f"{short_name(first.name)} is paused."
+    fetch = f"To fetch messages: {command('%js consumer next', first.stream, first.name)}"
+    return headline, "Delivery starts as soon as a client subscribes." if first.push else fetch
+
+
+def _explain_no_match(stream: Stream, consumers: list[Consumer]) -> str:
+    """Return a sentence on why the server reports no pending message for consumers of a stream with some."""
     consumer = consumers[0]
     if len(consumers) > 1:
         return "None of the stored messages will be delivered by any of these consumers."
     if consumer.filters:
-        filters = join_names([short_name(f, 24) for f in consumer.filters[:3]])
-        scope = "" if consumer.first == 1 else " from its start position on"
-        return f"No stored message matches the consumer’s filter ({filters}){scope}."
-    return (
-        "The stored messages are older than the consumer’s start position, so it delivers only new messages."
-    )
+        filters = [short_name(f, 24) for f in consumer.filters[:3]] + ["others"] * bool(consumer.filters[3:])
+        scope = " from its start position on" if consumer.first != 1 or consumer.passed else ""
+        return f"No stored message matches the consumer’s filter ({join_names(filters)}){scope}."
+    if consumer.first > stream.first and not stream.within(consumer.first, stream.last):
+        return (
+            "The stored messages are older than the consumer’s start position, so it delivers only new "
+            "messages."
+        )
+    return "The server reports no pending message for this consumer."
 
 
 def _describe_empty(state: State) -> tuple[str, str]:
@@ -357,6 +375,10 @@ def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) 
     ):
         if count:
             parts.append(f"{format_int(count)} {name}")
+    if totals.unknown:
+        parts.append(f"{'at most ' * (not totals.is_exact)}{format_int(totals.unknown)} no longer pending")
+    if consumer.resumes and consumer.dseq:
+        parts[-1] += " (counted since its reset)"
     for key, (server, _) in analysis.find_mismatches(state, consumer).items():
         parts.append(f"the server reports {format_int(server)} {counters[key]}")
     return ", ".join(parts)
@@ -412,7 +434,7 @@ def table(state: State) -> Table:
     if plan is not None:
         for consumer in [*plan.lanes[::-1], *plan.bands[::-1]]:
             counts = format_counts(state, consumer, for_table=True)
-            rows.append([consumer.name, "", counts, "", ", ".join(consumer.clients), ""])
+            rows.append([consumer.name, "", counts, "", _list_clients(consumer), ""])
             keys.append(f"lane/{consumer.key}")
             cells = (
                 listed_cells(plan, consumer) if plan.how == "cells" else pinned_cells(state, plan, consumer)
@@ -438,6 +460,13 @@ def table(state: State) -> Table:
         rows.append([stream, "", f"{held}, {format_stream_counts(state, stream)}", "", "", ""])
         keys.append(f"stream/{stream}")
     return Table(columns, rows, keys)
+
+
+def _list_clients(consumer: Consumer) -> str:
+    """Return the names of a consumer's first clients, and the number of the others."""
+    names, more = list(consumer.clients)[:MAX_LISTED_CLIENTS], len(consumer.clients) - MAX_LISTED_CLIENTS
+    rest = f" and {'at least ' * consumer.has_more_clients}{format_int(more)} more" if more > 0 else ""
+    return ", ".join(names) + rest
 
 
 def format_overflow(plan: Plan) -> str:

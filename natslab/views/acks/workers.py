@@ -94,7 +94,6 @@ def draw_workers(
         )
         pen.add(box.group(f"{short_name(name, 60)}: {', '.join(lines)}.", state=facts))
     if more := len(holdings) - len(names):
-        pen.label(
-            "more/workers", EDGE, top + HEIGHT + 16, f"and {pluralize(more, 'more worker')}", "t12 ink3"
-        )
+        text = f"and {'at least ' * consumer.has_more_clients}{pluralize(more, 'more worker')}"
+        pen.label("more/workers", EDGE, top + HEIGHT + 16, text, "t12 ink3")
     return top + HEIGHT + 18 * bool(more)

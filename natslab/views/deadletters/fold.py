@@ -9,7 +9,7 @@ from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
 from natslab.tape.ledger.records import NEW_LIFE, Entry
 from natslab.tape.reports import StateFile, StreamReport, decode_report
 from natslab.views._contract import fold_common
-from natslab.views.deadletters.state import UNSURE, Letter, Message, State, message_key
+from natslab.views.deadletters.state import COMPARED_BYTES, UNSURE, Letter, Message, State, message_key
 
 MAX_LETTERS, MAX_MESSAGES, MAX_ATTEMPTS = 200, 2_000, 20  # the newest are kept
 
@@ -24,8 +24,14 @@ def fold(state: State, event: Event) -> None:
             record = state.ledger.consumers[f"{entry.stream}/{entry.consumer}"]
             if record.ack == "none" or record.awaits_ack(entry.seq):
                 _revive(state, _ensure_message(state, entry.stream, entry.seq), entry.consumer)
-        elif isinstance(event, Ack) and entry.kind != "wpi" and state.shows(entry.stream, entry.consumer):
+        elif not state.shows(entry.stream, entry.consumer):
+            continue
+        elif isinstance(event, Ack) and entry.kind != "wpi":
             _record_answer(state, entry, event)
+        elif entry.kind == "term":
+            term = Ack(t=event.t, stream=entry.stream, consumer=entry.consumer, seq=entry.seq, verb="term")
+            term.attempt, term.reason = entry.attempt, entry.reason
+            _record_answer(state, entry, term)
     if isinstance(event, Store) and event.seq and event.count == 1:
         _handle_store(state, event)
     elif isinstance(event, Deliver):
@@ -89,7 +95,8 @@ def _handle_store(state: State, event: Store) -> None:
         message.text = preview_payload(event.payload, event.size)
         # a source copies all messages, not only dead ones
         if all(name != "Nats-Stream-Source" for name, _ in event.headers):
-            message.digest = f"{event.size}:{zlib.crc32(event.payload):x}"
+            start = event.payload[:COMPARED_BYTES]  # all sources report at least that much
+            message.digest, message.is_long = f"{event.size}:{zlib.crc32(start):x}", event.size > len(start)
 
 
 def _record_answer(state: State, entry: Entry, event: Ack) -> None:

@@ -49,9 +49,11 @@ def draw(state: State) -> Scene:
             y += 54 if state.width == WIDTH else 94
         y += 12
     omitted = f"{format_int(state.total - len(rows))} more not shown. " * (state.total > len(rows))
-    scene.marks.append(
-        label("letters", LEFT, y + 4, f"{omitted}≈ inferred from an identical payload", "t11 ink3")
+    is_doubtful = any(trail.is_doubtful for trail in rows)
+    evidence = (
+        "? only the size and the start match" if is_doubtful else "≈ inferred from an identical payload"
     )
+    scene.marks.append(label("letters", LEFT, y + 4, omitted + evidence, "t11 ink3"))
     scene.height = y + 18
     used = {sign for trail in rows for sign in _attempt_icons(trail)}
     used |= {_frame_style(t, m) for t in rows for m in (t.original, t.copy, t.redrive) if m}
@@ -127,7 +129,10 @@ def _draw_trail(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) 
         if lines[0] == "removed" and lines[1] in ("removed", "deleted", "purged"):
             lines = (lines[1], "")  # the reason already implies the removal
         if end:
-            pen.path(f"{name}/way", f"M{end:.0f} {y}H{x - 6}", "edge ink3", 1.25, arrow=True)
+            style = "edge ink3" + " dash" * trail.is_doubtful
+            pen.path(f"{name}/way", f"M{end:.0f} {y}H{x - 6}", style, 1.25, arrow=True)
+            if trail.is_doubtful:
+                pen.label(f"{name}/doubt", x - 14, y - 6, "?", "t12 w6 middle")
         frame = _frame_style(trail, message)
         draw_slot(pen, name, x, y, message.seq, frame)
         draw_caption(

@@ -10,6 +10,7 @@ from natslab.tape.ledger.records import Ledger
 from natslab.views._contract import ViewState
 
 MAX_ROWS = 8  # dead letters shown
+COMPARED_BYTES = 256  # of a payload; the tape has no more
 UNSURE = "?"  # messages were removed from its stream, but it is not known which
 
 Status: TypeAlias = Literal["stored", "parked", "redriven", "done", "dead again", "gone", "not known"]
@@ -27,6 +28,7 @@ class Message(msgspec.Struct, array_like=True):
     duplicate: bool = False
     gone: str = ""  # why it left the stream, or UNSURE
     answers: dict[str, dict[int, str]] = {}  # consumer -> attempt -> ack, nak, term or expired
+    is_long: bool = False  # `digest` does not cover its whole payload
 
     def acked(self, consumer: str) -> bool:
         """Return whether any delivery of the message by `consumer` was acked."""
@@ -55,6 +57,11 @@ class Trail(NamedTuple):
     copy: Message | None  # in another stream
     redrive: Message | None  # republished to its own stream
     followed: bool  # whether its payload is unique enough to match copies
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether it has a copy or redrive of which only the size and the start could be compared."""
+        return self.original.is_long and bool(self.copy or self.redrive)
 
 
 def message_key(stream: str, seq: int, consumer: str = "") -> str:
@@ -119,9 +126,12 @@ class State(ViewState, kw_only=True):
         resent = redrive if redrive and not redrive.duplicate else None
         copies = (m for m in later if m.stream != letter.stream and not m.duplicate)
         copy = next((m for m in copies if not resent or m.t < resent.t), None)
-        return Trail(
-            key, letter, self._classify(letter, original, copy, resent), original, copy, redrive, followed
-        )
+        if original.is_long and (copy or resent):  # they may be other messages, so they decide nothing
+            status = self._classify(letter, original, None, None)
+            status = "not known" if status == "gone" else status
+        else:
+            status = self._classify(letter, original, copy, resent)
+        return Trail(key, letter, status, original, copy, redrive, followed)
 
     def _classify(
         self, letter: Letter, original: Message, copy: Message | None, resent: Message | None

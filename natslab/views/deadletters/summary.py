@@ -10,7 +10,15 @@ from natslab.drawing.text import first_short, short_name, shorten
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._stories import concerns_streams
-from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, message_key, select_trails
+from natslab.views.deadletters.state import (
+    UNSURE,
+    Message,
+    State,
+    Status,
+    Trail,
+    message_key,
+    select_trails,
+)
 
 MAX_RECENT = 16  # messages that a worker may be copying before it terminates them
 
@@ -47,7 +55,8 @@ _PREDICATES: dict[Status, tuple[str, str]] = {
     "dead again": ("failed again", "failed again"),
     "done": ("was eventually acked", "were eventually acked"),
 }
-FAST_NOTE = "A consumer was too fast for every ack to be observed, so there may be more dead letters."
+FAST_NOTE = "A consumer was too fast for every ack to be observed, so a later ack may be missing here."
+DOUBT_NOTE = "A later message may be a copy, but only its size and the start of its payload are known."
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -61,12 +70,8 @@ def describe(state: State) -> tuple[str, str]:
             return offline, ""
         return (
             "No messages were seen to reach max_deliver or be terminated.",
-            FAST_NOTE
-            if state.fast
-            else (
-                "A message becomes a dead letter after --max-deliver delivery attempts, or when a "
-                "worker terminates it."
-            ),
+            "A message becomes a dead letter after --max-deliver delivery attempts, or when a worker "
+            "terminates it.",
         )
     counts = Counter(trail.status for trail in trails)
     urgent = next(status for status in STATUS if counts[status])
@@ -81,7 +86,9 @@ def describe(state: State) -> tuple[str, str]:
         after = pluralize(letter.attempts, "attempt")
         sentence = f"Message {letter.seq} in {short_name(letter.stream)} {ending} after {after}{where}."
     note = STATUS[urgent][1]
-    if any(trail.redrive and trail.redrive.duplicate for trail in select_trails(trails)):
+    if any(trail.is_doubtful and trail.status == urgent for trail in trails):
+        note = DOUBT_NOTE
+    elif any(t.redrive and t.redrive.duplicate and not t.is_doubtful for t in select_trails(trails)):
         note = (
             "A redriven message was discarded as a duplicate because it reused its Nats-Msg-Id. Give "
             "it a new ID."
@@ -149,8 +156,9 @@ def table(state: State) -> Table:
         placeholder = "" if trail.followed else "not tracked"
         row = [letter.stream, letter.consumer, str(letter.seq), trail.original.subject]
         row += [format_int(letter.attempts), format_cause(trail), STATUS[trail.status][0]]
-        row.append(f"{copy.stream} {copy.seq}: {format_presence(copy)[0]}" if copy else placeholder)
-        row.append(f"{redrive.seq}: {format_redrive(trail)[0]}" if redrive else placeholder)
+        doubt = "perhaps " * trail.is_doubtful
+        row.append(f"{doubt}{copy.stream} {copy.seq}: {format_presence(copy)[0]}" if copy else placeholder)
+        row.append(f"{doubt}{redrive.seq}: {format_redrive(trail)[0]}" if redrive else placeholder)
         result.rows.append(row)
         result.keys.append(trail.key)
     if trails:

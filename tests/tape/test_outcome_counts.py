@@ -1,0 +1,149 @@
+"""A consumer's counts of outcomes do not depend on how many messages the ledger tracks, and guess no ack."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from natslab.sources.announcements import Announcements
+from natslab.tape.event import Server, Snap
+from natslab.tape.ledger.outcomes import count_outcomes
+from natslab.tape.ledger.records import MAX_CLIENTS
+from natslab.views import acks, flow, queue
+from tests.tape.test_ledger import Story
+
+
+def count(story, view=acks):
+    ledger = story.read(view).ledger
+    return count_outcomes(ledger, ledger.find("ORDERS", "billing"))
+
+
+def announce(story, *terms, may_redeliver=False):
+    data = {"terms": [[seq, 1, "bad"] for seq in terms], "may_redeliver": may_redeliver}
+    story.emit(Snap(what="announced", data={"stream": "ORDERS", "consumer": "billing", **data}))
+
+
+@pytest.mark.parametrize("batch", [10, 400])
+def test_counts_survive_eviction_and_ranges(batch, monkeypatch):
+    monkeypatch.setattr("natslab.views.acks.state.MAX_TRACKED", 60)
+    story, dice, expected = Story(800, max_deliver=2), random.Random(batch), Counter()
+    for first in range(1, 801, batch):
+        story.deliver(*(seqs := range(first, first + batch)))
+        for seq in dice.sample(seqs, batch):
+            verb = dice.choice(["ack", "ack", "term", "exhausted"])
+            if verb == "exhausted" or dice.random() < 0.2:
+                story.answer("nak", seq)
+                story.deliver(seq)
+                expected["again"] += 1
+            story.answer(verb, seq)
+            expected[verb] += 1
+    story.emit(Server(name="n1", state="down"))
+    again, outcomes = expected["again"], (expected[verb] for verb in ("ack", "term", "exhausted"))
+    assert {count(story, view) for view in (acks, flow, queue)} == {
+        (800 + again, again, *outcomes, 0, 0, True)
+    }
+
+
+def test_cumulative_acks_count_messages_without_cells(monkeypatch):
+    monkeypatch.setattr("natslab.views.acks.state.MAX_TRACKED", 60)
+    story = Story(300, ack_policy="all")
+    story.emit(Server(name="n1", state="up"))  # so that only observed acks count
+    story.deliver(*range(1, 301))
+    story.answer("ack", 200)
+    story.answer("term", 290)
+    totals = story.totals
+    assert (totals.acked, totals.terminated, totals.ack_pending, totals.unknown) == (289, 1, 10, 0)
+
+
+def test_messages_discarded_before_their_delivery_have_no_outcome():
+    story = Story(8, stream={"retention": "workqueue"})
+    story.drop("max_msgs", 1, 6)
+    story.deliver(7, 8)
+    story.answer("ack", 7, 8)
+    story.report(8, 8, dseq=2, dfloor=2)
+    assert (story.totals.acked, story.totals.unknown, story.statuses(6, 7)) == (2, 0, ["", "acked"])
+
+
+def test_acks_of_a_fast_consumer_are_what_its_terms_leave():
+    story = Story(9_000)
+    announce(story, 5, 8_000)
+    story.file(8_990, 9_000, range(8_991, 9_001), singly=False)
+    assert count(story) == count(story, queue) == (9_000, 0, 8_988, 2, 0, 0, 0, True)
+    assert story.letters == [5, 8_000]
+
+
+@pytest.mark.parametrize(("may_redeliver", "expected"), [(False, (70, 0, True)), (True, (0, 70, False))])
+def test_unseen_deliveries_through_a_filter_may_be_redeliveries(may_redeliver, expected):
+    story = Story(100, filter_subject="a")
+    announce(story, may_redeliver=may_redeliver)
+    story.report(100, 100, dseq=70, dfloor=70)
+    assert (story.totals.acked, story.totals.unknown, story.totals.is_exact) == expected
+
+
+@pytest.mark.parametrize("is_report_first", [False, True])
+def test_a_floor_that_a_purge_has_moved_is_no_ack(is_report_first):
+    story = Story(100, max_deliver=1)
+    story.file(0, 100, range(1, 101), singly=False)
+    steps = [lambda: story.drop("purged", 1, 100), lambda: story.file(100, 100, singly=False)]
+    for step in steps[:: -1 if is_report_first else 1]:
+        step()
+    assert (story.totals.acked, story.totals.removed, story.totals.unknown) == (0, 0, 100)
+    assert story.statuses(1) == ["settled"]
+    assert "no longer pending" in acks.describe(story.state)[0]
+
+
+@pytest.mark.parametrize("fault", ["purge", "restart"])
+def test_inferred_acks_stay_when_later_ones_cannot_be_inferred(fault):
+    story = Story(100, max_deliver=1)
+    story.report(60, 60)
+    if fault == "purge":
+        story.drop("purged", 1, 100)
+    else:
+        story.emit(Server(name="n1", state="up"))
+    story.report(100, 100, dseq=70, dfloor=70)
+    assert (story.totals.acked, story.totals.unknown) == (60, 10)
+
+
+def test_counts_start_again_at_a_reset():
+    story = Story()
+    story.deliver(1, 2, 3)
+    story.answer("ack", 1)
+    story.reset(6)
+    story.deliver(6)
+    story.answer("term", 6)
+    assert count(story) == (1, 0, 0, 1, 0, 0, 0, True)
+    assert story.statuses(1, 2, 5) == ["acked", "", ""]
+
+
+def test_pending_acks_of_an_unobserved_client_in_memory_are_the_servers():
+    story = Story(9_000, stream={"storage": "memory"})
+    story.report(0, 8_000, 7_000)
+    story.deliver(10, cseq=10)
+    story.answer("ack", 10)
+    assert story.totals.ack_pending == 6_999
+    story.report(0, 8_000, 6_999)
+    assert (story.totals.ack_pending, story.totals.acked) == (6_999, 1_001)
+
+
+def test_more_clients_than_are_listed():
+    story = Story(MAX_CLIENTS + 1)
+    for seq in range(1, MAX_CLIENTS + 2):
+        story.deliver(seq, client=f"w{seq}")
+    assert len(story.billing.clients) == MAX_CLIENTS
+    assert "at least 450 more" in acks.table(story.state).rows[0][4]
+
+
+def test_expired_messages_are_not_blamed_on_the_start_position():
+    story = Story(3)
+    story.drop("max_age", 1, 3)
+    story.report(3, 3, dseq=0, dfloor=0)
+    assert "start position" not in " ".join(acks.describe(story.state))
+
+
+@pytest.mark.parametrize(("seconds", "may_redeliver"), [(29, False), (31, True)])
+def test_a_redelivery_is_possible_once_an_ack_wait_can_have_ended(seconds, may_redeliver):
+    announcements, info = Announcements(), {"config": {"ack_wait": 30 * 10**9}}
+    announcements.apply_report(info, 1_000, 1_000)
+    announcements.apply_report(info | {"delivered": {"consumer_seq": 5}}, 1_000 + seconds, 1_000 + seconds)
+    assert announcements.take_news(are_acks_missed=True) == {"terms": [], "may_redeliver": may_redeliver}
+    assert announcements.take_news(are_acks_missed=True) is None
