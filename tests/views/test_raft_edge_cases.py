@@ -4,7 +4,7 @@ import pytest
 
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Snap, Store
 from natslab.views import raft
-from natslab.views.raft.analysis import uncommitted_entries
+from natslab.views.raft.analysis import count_spare, uncommitted_entries
 from natslab.views.raft.plan import choose_columns
 from natslab.views.raft.state import MAX_GROUPS, Log, open_election
 from tests.kit.wording import mentions
@@ -174,13 +174,14 @@ def test_events_of_unknown_or_too_many_groups_are_ignored():
         Leader(group="extra", leader="n1"),
         Quorum(group="extra", lost=True),
         Raft(group="extra", what="vote", a="n1", b="n2"),
-        Snap(place="n1", what="group", data={"group": "extra"}),
         Snap(place="n1", what="raft", data={"group": "extra"}),
         Quorum(group=rig.name, lost=False),
     ):
         rig.tell(event)
     rig.server("n1", "up")
     assert len(rig.state.groups) == MAX_GROUPS and rig.group.lines == lines
+    rig.tell(Snap(place="n1", what="group", data={"group": "extra"}))
+    assert "extra" in rig.state.groups
 
 
 # --- members and links
@@ -331,3 +332,51 @@ def test_a_merged_line_of_the_story_leads_to_its_last_event():
     rig = Rig().healthy()
     rig.isolate("n1")
     assert rig.group.story[-1].n == rig.n
+
+
+def report_peers(rig, *peers):
+    data = {"group": rig.name, "type": "stream", "stream": "ORDERS", "consumer": "", "peers": list(peers)}
+    rig.tell(Snap(place="n1", what="group", data=data))
+    return [(line.of[0], line.of[0] in rig.group.peers) for line in rig.group.story if line.what == "peers"]
+
+
+def test_a_server_that_joins_before_its_report_has_not_left():
+    rig = Rig(peers=["n1"])
+    for follower in ("n2", "n3"):
+        rig.tell(Raft(group=rig.name, what="append", a="n1", b=follower, term=1))
+    assert report_peers(rig, "n1", "n2") == [("n2", True)]
+    assert report_peers(rig, "n1", "n2", "n3") == [("n2", True), ("n3", True)]
+
+
+def test_last_messages_do_not_bring_a_removed_peer_back():
+    rig = Rig(4, peers=["n1", "n2", "n3"])
+    report_peers(rig, "n1", "n2", "n4")
+    rig.tell(Raft(group=rig.name, what="append", a="n1", b="n3", term=1))
+    for place in ("n3", "n2"):
+        peers = {name: {} for name in rig.names if name != place}
+        rig.tell(
+            Snap(place=place, what="raft", data={"group": rig.name, "state": "FOLLOWER", "peers": peers})
+        )
+    rig.tell(Leader(group=rig.name, leader="n3", term=1))
+    assert rig.group.peers == ["n1", "n2", "n4"]
+
+
+@pytest.mark.parametrize(
+    ("servers", "cuts", "down", "spare"),
+    [
+        (3, [], [], 1),
+        (3, ["23"], [], 0),
+        (5, ["23"], [], 2),
+        (5, ["23", "24", "34"], [], 1),
+        (5, ["23", "24", "34", "25"], [], 1),
+        (5, ["23", "24", "34"], ["n5"], 0),
+        (5, [], ["n5"], 1),
+    ],
+)
+def test_failures_that_a_group_survives_allow_for_cut_links(servers, cuts, down, spare):
+    rig = Rig(servers)
+    for a, b in cuts:
+        rig.link(f"n{a}", f"n{b}", "cut")
+    for name in down:
+        rig.server(name, "down")
+    assert count_spare(rig.state, rig.group) == spare

@@ -412,6 +412,16 @@ def test_dot_has_clusters_and_cut_links() -> None:
     assert 'subgraph cluster_0 { label="C1";' in graph
 
 
+def test_graph_has_only_the_leafnode_connection_that_exists() -> None:
+    story = cluster().server("oslo")
+    for hub in ("n1", "n2", "n3"):
+        story.link("oslo", hub, kind="leafnode", connected=hub == "n2")
+    edges = [
+        line.split("[")[0].strip() for line in topology.dot(story.state).splitlines() if '"oslo" --' in line
+    ]
+    assert edges == ['"oslo" -- "n2"']
+
+
 def test_state_stays_small() -> None:
     story = Story()
     for i in range(500):

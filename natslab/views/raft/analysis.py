@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import combinations
+
 import msgspec
 
 from natslab._util.text import natural_key
@@ -112,6 +114,19 @@ def _is_link_open(state: State, a: str, b: str) -> bool:
     """Return whether the link between two servers is unknown, open or delayed, ignoring server state."""
     link = find_wire(state, a, b)
     return link is None or link.state in ("open", "delayed")
+
+
+def count_spare(state: State, group: Group) -> int:
+    """Return how many more servers can fail, whichever they are, and leave one that reaches a quorum."""
+    reach = {name: set(reachable_peers(state, group, name)) for name in group.peers if is_up(state, name)}
+    spare = max(map(len, reach.values()), default=0) - group.quorum
+    if all(len(peers) == len(reach) for peers in reach.values()):
+        return max(0, spare)
+    for count in range(1, spare + 1):
+        for failed in map(set, combinations(reach, count)):
+            if not any(len(reach[name] - failed) >= group.quorum for name in reach.keys() - failed):
+                return count - 1
+    return max(0, spare)
 
 
 def stale_leaders(state: State, group: Group) -> list[Member]:

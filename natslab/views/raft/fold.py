@@ -42,10 +42,12 @@ def _handle_raft(state: State, event: Raft) -> None:
     """Apply a RAFT protocol message to its group, creating the group if needed.
 
     This also delivers acks that are due, marks overdue entries and updates the commit index. The message is
-    ignored if the group is not tracked in detail, or if a server sent it to itself.
+    ignored if the group is not tracked in detail, if a server sent it to itself, or if either has left.
     """
     group = reports.ensure_group(state, event.group)
     if group is None or not is_tracked(state, group) or event.a == event.b:
+        return
+    if group.former_peers and (event.a in group.former_peers or event.b in group.former_peers):
         return
     group.active = event.t
     deliver_acks(group, event.t)
@@ -105,7 +107,7 @@ def _handle_leader(state: State, event: Leader) -> None:
     if group is None:
         return
     group.active = event.t
-    if event.leader:
+    if event.leader and event.leader not in group.former_peers:
         set_leader(group, event, event.leader, event.term)
 
 

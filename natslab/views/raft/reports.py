@@ -19,10 +19,10 @@ from natslab.views.raft.publishes import infer_entries
 from natslab.views.raft.state import MAX_GROUPS, META, REPORT_LAG, Group, State, Stored, Stream
 
 
-def ensure_group(state: State, name: str) -> Group | None:
-    """Return the group called `name`, creating it if needed; None if unnamed or over the group limit."""
+def ensure_group(state: State, name: str, *, is_reported: bool = False) -> Group | None:
+    """Return the group called `name`, creating it if needed; None if unnamed, or unreported and too many."""
     group = state.groups.get(name)
-    if group is None and name and len(state.groups) < MAX_GROUPS:
+    if group is None and name and (is_reported or len(state.groups) < MAX_GROUPS):
         group = state.groups[name] = Group(name=name)
         if name == META:
             group.type = "meta"
@@ -36,7 +36,7 @@ def apply_group_report(state: State, event: Snap) -> None:
     the same stream or consumer is deleted.
     """
     data = event.data
-    group = ensure_group(state, str(data.get("group", "")))
+    group = ensure_group(state, str(data.get("group", "")), is_reported=True)
     if group is None:
         return
     if data.get("gone"):
@@ -46,10 +46,11 @@ def apply_group_report(state: State, event: Snap) -> None:
     group.unsupported_version = str(data.get("unsupported_version") or "")
     group.stream, group.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
     peers = [str(p) for p in data.get("peers") or []]
-    if peers and peers != group.peers:
-        if group.peers and group.narrated_commit >= 0 and group.type != "meta":
+    if peers and peers != group.reported_peers:
+        if group.reported_peers and group.narrated_commit >= 0 and group.type != "meta":
             _note_peer_changes(group, event, peers)
-        group.peers = peers
+        group.former_peers = sorted({*group.former_peers, *group.reported_peers}.difference(peers))
+        group.peers, group.reported_peers = peers, list(peers)
         group.members = {name: group.members[name] for name in group.members if name in peers}
         if group.leader not in peers:
             group.leader = ""
@@ -65,9 +66,9 @@ def apply_group_report(state: State, event: Snap) -> None:
 
 def _note_peer_changes(group: Group, event: Snap, peers: list[str]) -> None:
     """Add a story line for each server that `peers` adds to or removes from the group."""
-    for name in sorted(set(peers) - set(group.peers)):
+    for name in sorted(set(peers) - set(group.reported_peers)):
         story.add_line(group, event, f"{name} is now a replica", "peers", [name])
-    for name in sorted(set(group.peers) - set(peers)):
+    for name in sorted(set(group.reported_peers) - set(peers)):
         story.add_line(group, event, f"{name} is no longer a replica", "peers", [name])
 
 
@@ -79,7 +80,7 @@ def apply_raft_report(state: State, event: Snap) -> None:
     """
     data, name = event.data, event.place
     group = ensure_group(state, str(data.get("group", "")))
-    if group is None or not name:
+    if group is None or not name or name in group.former_peers:
         return
     reporter = ensure_member(group, name)
     if data.get("gone"):
@@ -89,7 +90,7 @@ def apply_raft_report(state: State, event: Snap) -> None:
     group.active = event.t
     group.needed = int(data.get("quorum_needed") or 0)
     peers: dict[str, Any] = data.get("peers") or {}
-    if len(group.peers) < 1 + len(peers):
+    if not group.reported_peers and len(group.peers) < 1 + len(peers):
         group.peers = sorted({name, *peers, *group.peers}, key=natural_key)
     role, term = str(data.get("state", "")).lower(), int(data.get("term") or 0)
     if term >= reporter.term:
@@ -173,10 +174,7 @@ def _apply_log(group: Group, event: Snap) -> None:
 
 
 def apply_stream_report(state: State, report: StreamReport, place: str) -> None:
-    """Store a stream's replica count, subjects and server, or remove the stream and its groups if it is gone.
-
-    At most MAX_GROUPS streams are kept, with 50 subjects each; further ones are ignored.
-    """
+    """Store a stream's replica count, subjects and server, or remove it and its groups if it is gone."""
     name, config = report.name, report.config
     if report.gone:
         state.streams.pop(name, None)
@@ -186,20 +184,20 @@ def apply_stream_report(state: State, report: StreamReport, place: str) -> None:
             for group in groups:
                 del state.groups[group.name]
         return
-    if name and (name in state.streams or len(state.streams) < MAX_GROUPS):
-        replicas, subjects = config.num_replicas or 1, (config.subjects or [])[:50]
+    if name:
+        replicas, subjects = config.num_replicas or 1, config.subjects or []
         state.streams[name] = Stream(
             name=name, replicas=replicas, subjects=subjects, no_ack=config.no_ack, place=place
         )
 
 
 def apply_jetstream_report(state: State, event: Snap) -> None:
-    """Replace the reporting server's entry in `state.stored`, with at most MAX_GROUPS streams."""
+    """Replace the reporting server's entry in `state.stored`."""
     before = state.stored.get(event.place, {})
     replicas: dict[str, Stored] = {}
     for stream in event.data.get("streams") or []:
         name = str(stream.get("name", ""))
-        if state.of[:1] in ((), (name,)) and len(replicas) < MAX_GROUPS:
+        if state.of[:1] in ((), (name,)):
             messages, first, last = (
                 int(stream.get(key) or 0) for key in ("messages", "first_seq", "last_seq")
             )

@@ -10,7 +10,7 @@ from natslab.views._contract import ViewState
 
 META = "_meta_"
 MAX_DETAILED = 24  # groups tracked in detail when the view has no filter
-MAX_GROUPS = 400  # groups tracked at all
+MAX_GROUPS = 400  # with more groups, only a report adds another
 MAX_ENTRIES = 120  # entries tracked individually per group
 MAX_RUNS = 40  # same-term ranges per log
 MAX_ELECTIONS = 8  # per group
@@ -243,7 +243,9 @@ class Group(msgspec.Struct, omit_defaults=True):
     consumer: str = ""
     by: str = ""  # how its messages are observed: wire | system account | monitoring
     unsupported_version: str = ""  # of a server whose RAFT messages cannot be decoded
-    peers: list[str] = []
+    peers: list[str] = []  # those of the latest report, and any that have joined in since
+    reported_peers: list[str] = []
+    former_peers: list[str] = []  # a report has shown them leave; their last messages are ignored
     members: dict[str, Member] = {}
     needed: int = 0  # quorum size as the servers report it; 0 if not reported
     leader: str = ""  # winner of the newest term that has a leader; "" if none is known

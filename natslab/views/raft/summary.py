@@ -300,12 +300,20 @@ def _describe_unreachable(state: State, group: Group, timed: bool) -> Summary | 
         )
         if names
     ]
-    n, spare = len(reachable), len(reachable) - group.quorum
+    n, spare = len(reachable), analysis.count_spare(state, group)
     margin = f", and {spell_number(spare)} more can fail" if spare else ", but no more can fail"
+    if spare < n - group.quorum:
+        margin = f". {_describe_broken_links(spare)[:-1]}"
     note = f"{n} of {len(group.peers)} replicas are enough to commit{margin}."
     if cut:
         note = f"{_describe_unreached(cut)} and will request votes after the election timeout."
     return f"{leader.name} is the leader in term {leader.term}; {join_names(parts)}.", note
+
+
+def _describe_broken_links(spare: int) -> str:
+    """Return a sentence on how many failures can stop a group whose followers cannot all reach each other."""
+    failures = f"{spell_number(spare + 1)} failures" if spare else "one failure"
+    return f"Some followers cannot reach each other, so {failures} can stop it."
 
 
 def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
@@ -335,12 +343,11 @@ def _describe_healthy(state: State, group: Group) -> Summary:
         )
     if leader is None:
         return f"The leader of {title} is not known yet.", "No server has reported on this group so far."
-    spare = total - group.quorum
-    note = (
-        f"A quorum is {group.quorum} of {total} replicas, so {spell_number(spare)} can fail."
-        if spare
-        else f"A quorum is {group.quorum} of {total} replicas, so none can fail."
-    )
+    spare, note = analysis.count_spare(state, group), f"A quorum is {group.quorum} of {total} replicas"
+    if spare < total - group.quorum:
+        note += f". {_describe_broken_links(spare)}"
+    else:
+        note += f", so {spell_number(spare) if spare else 'none'} can fail."
     first, last = analysis.uncommitted_range(leader)
     if first:
         pending = f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')}"

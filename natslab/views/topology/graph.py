@@ -21,7 +21,9 @@ def dot(state: State) -> str:
             style = "" if node.live else ", style=dashed"
             lines.append(f"    {quoted(node.name)} [label={quoted(*label)}{style}];")
         lines.append("  }")
-    lines += [_format_edge(topo, i) for i in range(len(topo.wires))]
+    # A leafnode has a link to each server of its hub, but connects through only one.
+    drawn = [i for i, wire in enumerate(topo.wires) if wire.type != "leafnode" or wire.there or wire.blocked]
+    lines += [_format_edge(topo, i) for i in drawn]
     return "\n".join([*lines, "}"]) + "\n"
 
 
@@ -30,11 +32,7 @@ def _format_edge(topo: Seen, i: int) -> str:
     wire = topo.wires[i]
     rates = total_rates(topo, wire)
     text = format_link_state(wire) if wire.state != "open" else format_int(round(sum(rates))) if rates else ""
-    style = (
-        "dashed"
-        if wire.type == "leafnode" or wire.blocked or not wire.there
-        else "bold"
-        if wire.type == "gateway"
-        else "solid"
-    )
+    style = {"leafnode": "dashed", "gateway": "bold"}.get(wire.type, "solid")
+    if wire.blocked or not wire.there:
+        style = "dashed"
     return f"  {quoted(wire.a)} -- {quoted(wire.b)} [label={quoted(text)}, style={style}];"
