@@ -153,6 +153,7 @@ class Lab(metaclass=_LabType):
         self._acks = AckSource(fleet, hub, tape, self._monitor)
         self._advisories = AdvisorySource(fleet, hub, tape, self._acks, self._monitor)
         self._client_source.domains = self._acks.domains
+        self._advisories.terminated.add(self._streams.note_term)
         self._client_source.delivery_hooks = (self._streams.before_delivery, self._acks.before_delivery)
         self._client_source.before_frame = (
             self._advisories.flush,

@@ -12,18 +12,20 @@ from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
 from natslab._util.jetstream_protocol import is_read_only
+from natslab._util.listeners import Listeners
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import split_watched
-from natslab.sources.acks import AckSource
+from natslab.sources.acks import AckSource, Verb
 from natslab.sources.api_responses import ResponseReports, find_changed_stream
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.monitor import Monitor
+from natslab.sources.stream_events import removal_stream
 from natslab.tape.event import Ack, Snap
 from natslab.tape.tape import Tape
 
 BATCH_DELAY = 0.01  # seconds for which advisories are batched before they are emitted
-MAX_PER_SECOND = 200  # advisories of one type
+MAX_PER_SECOND = 200  # advisories of one type, except for purges and deletions
 MAX_REQUEST_LENGTH = 2_000  # characters
 
 _TYPE_PREFIX = "io.nats.jetstream."
@@ -52,6 +54,8 @@ class AdvisorySource:
         self._buffer: list[Msg] = []
         self._timer: asyncio.TimerHandle | None = None
         self._rates: dict[str, tuple[float, int]] = {}
+        #: Notified of every term that a server announces, also above the rate at which the tape gets them.
+        self.terminated: Listeners[[Ack]] = Listeners()
         self._responses = ResponseReports(tape, monitor)
         monitor.add_listener(lambda report: self.flush())  # so that the newest report is also the last
         monitor.add_listener(self._responses.on_report)
@@ -125,16 +129,22 @@ class AdvisorySource:
         if kind == "advisory.v1.max_deliver":
             self._emit_exhausted(t, advisory)
         elif kind in ("advisory.v1.nak", "advisory.v1.terminated"):
-            self._acks.handle_advisory(
-                t,
+            stream, consumer, seq = (
                 str(advisory["stream"]),
                 str(advisory["consumer"]),
                 int(advisory["stream_seq"]),
+            )
+            cseq, tries, reason = (
                 int(advisory["consumer_seq"]),
                 int(advisory["deliveries"]),
-                "nak" if kind.endswith("nak") else "term",
                 str(advisory.get("reason", "")),
             )
+            verb: Verb = "nak" if kind.endswith("nak") else "term"
+            self._acks.handle_advisory(t, stream, consumer, seq, cseq, tries, verb, reason)
+            if verb == "term":
+                self.terminated.notify(
+                    Ack(t=t, stream=stream, consumer=consumer, seq=seq, verb=verb, reason=reason)
+                )
             return
         data = {key: value for key, value in advisory.items() if key not in ("id", "timestamp", "type")}
         if kind == "advisory.v1.api_audit":
@@ -144,18 +154,17 @@ class AdvisorySource:
             data = audited | ({} if account == topology.default_account else {"account": account})
             self._monitor.wake()
             self._report_response(advisory, account, t)
-        if self._count_within_limit(kind):
-            self._tape.append(
-                Snap(
-                    t=t,
-                    source="advisories",
-                    place=str(
-                        advisory.get("server") or advisory.get("leader") or self._infer_server(advisory)
-                    ),
-                    what="advisory",
-                    data={"type": str(advisory["type"]), **data},
-                )
-            )
+        place = str(advisory.get("server") or advisory.get("leader") or self._infer_server(advisory))
+        snap = Snap(
+            t=t,
+            source="advisories",
+            place=place,
+            what="advisory",
+            data={"type": str(advisory["type"]), **data},
+        )
+        # Without its request or deletion, a removal would be put down to another cause.
+        if removal_stream(snap) or data.get("action") == "delete" or self._count_within_limit(kind):
+            self._tape.append(snap)
         if data.get("action") == "delete":
             self._responses.end(tuple(str(data[key]) for key in ("stream", "consumer") if key in data), t)
 

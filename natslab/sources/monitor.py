@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import nats.errors
+from msgspec.structs import replace
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
@@ -28,7 +29,6 @@ from natslab.clients.registry import ClientRegistry
 from natslab.clients.reports import Connection, Connections, Jsz, StreamInfo, Subscription, decode
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.cluster.leaders import labelled_streams
 from natslab.servers.config.server import LAB, LEARNER, SYS
 from natslab.sources.accounts import fetch_sharing
 from natslab.sources.cluster_subscription import ClusterSubscription
@@ -564,7 +564,7 @@ class Monitor:
             self._update_stored_patterns()
 
     def _update_streams(self, server: str, jsz: Jsz) -> list[StreamInfo]:
-        """Record a server's streams from JSZ, and return the sorted reports of `labelled_streams`.
+        """Record a server's streams from JSZ, and return their sorted reports, named as in views.
 
         Appends a Snap "jsz" if they changed, and recomputes the subjects that must not be traced.
         """
@@ -572,7 +572,12 @@ class Monitor:
         all_streams = list(jsz.iter_streams(clustered=bool(topology.cluster_of(server))))
         self._stream_names[server] = frozenset(stream.name for stream in all_streams)
         self._has_timers[server] = any(map(_changes_by_itself, all_streams))
-        streams = sorted(labelled_streams(self._fleet, all_streams), key=lambda stream: stream.name)
+        streams = [
+            replace(stream, name=topology.stream_label(stream.account, stream.name))
+            for stream in all_streams
+            if stream.account not in topology.internal_accounts
+        ]
+        streams.sort(key=lambda stream: stream.name)
         self._stream_counts[server], rows = len(streams), []
         for stream in streams:
             stream.raw = stream.raw | {"name": stream.name, "account": stream.account}  # for the listeners

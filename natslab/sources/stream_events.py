@@ -4,21 +4,35 @@ from __future__ import annotations
 
 import re
 
-from natslab.tape.event import Event, Snap
+from natslab.tape.event import Ack, Deliver, Event, Snap, Store
 
 _REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
+_RESET = re.compile(r"\$JS(?:\.[^.]+)?\.API\.CONSUMER\.RESET\.([^.]+)\.[^.]+")
 
 
 def find_stream(event: Event) -> str:
     """Return the name of the stream to whose ledger an event matters, else ""."""
-    name = removal_stream(event) or deleted_consumer_stream(event) or described_stream(event)
-    return name or getattr(event, "stream", "")
+    if isinstance(event, Store):
+        return event.stream if event.client and event.seq and not (event.duplicate or event.code) else ""
+    if isinstance(event, Deliver | Ack):
+        return event.stream
+    if not isinstance(event, Snap) or event.source not in ("advisories", "acks"):
+        return ""
+    if event.source == "acks" or str(event.data.get("type", "")).endswith("restore_complete"):
+        return str(event.data.get("stream", ""))
+    name = removal_stream(event) or _find_audited(event, _RESET)
+    return name or deleted_consumer_stream(event) or described_stream(event)
 
 
 def removal_stream(event: Event) -> str:
     """Return the stream name if the event audits a purge or message delete request, else ""."""
+    return _find_audited(event, _REMOVAL)
+
+
+def _find_audited(event: Event, pattern: re.Pattern[str]) -> str:
+    """Return the stream name if the event audits a request whose subject has this pattern, else ""."""
     data = event.data if isinstance(event, Snap) else {}
-    match = _REMOVAL.fullmatch(str(data.get("subject", "")))
+    match = pattern.fullmatch(str(data.get("subject", "")))
     if match is None or "request" not in data:
         return ""
     return f"{match[1]}@{data['account']}" if "account" in data else match[1]

@@ -29,7 +29,7 @@ import contextlib
 import json
 import struct
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from natslab._system.files import list_shared, read_shared, read_stamp, stat_shared
 
@@ -43,6 +43,7 @@ _HEAD = struct.Struct("<IQqH")
 _ERASED, _TOMB = 1 << 63, 1 << 62
 _SEQ = _TOMB - 1
 _MIN_RECORD = _HEAD.size + 8
+_MEMORY_OVERHEAD = 16  # bytes that a stream in memory counts for a sequence and a time
 _MAX_RECORD = 128 << 20  # bytes; a larger length is invalid
 
 
@@ -69,9 +70,13 @@ class Message(NamedTuple):
 MESSAGE, ERASED, TOMB = 0, 1, 2
 
 
-def count_record_bytes(subject: str, size: int) -> int:
-    """Return the bytes on disk of a message that has `size` bytes of payload and no headers."""
-    return _MIN_RECORD + len(subject.encode(errors="replace")) + size
+def count_bytes(config: dict[str, Any], subject: str, headers: list[tuple[str, str]], size: int) -> int:
+    """Return what a message with `size` bytes of payload adds to the bytes of a stream with this `config`."""
+    block = "NATS/1.0\r\n" + "".join(f"{name}: {value}\r\n" for name, value in headers) + "\r\n"
+    length = len((subject + block * bool(headers)).encode(errors="replace")) + size
+    return length + (
+        _MEMORY_OVERHEAD if config.get("storage") == "memory" else _MIN_RECORD + 4 * bool(headers)
+    )
 
 
 def decode_message(raw: RawRecord) -> Message:

@@ -13,8 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from natslab._system.clock import SERVER_CLOCK_STEP
-from natslab._util.times import parse_ttl, unix_time
+from natslab._util.times import unix_time
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
@@ -22,37 +21,26 @@ from natslab.sources.ack_subject import Attempt
 from natslab.sources.asset_data import consumer_data, stream_data
 from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import Monitor
-from natslab.sources.stream_events import (
-    deleted_consumer_stream,
-    deleted_stream,
-    described_stream,
-    find_stream,
-    removal_stream,
-)
-from natslab.sources.stream_files import (
-    ERASED,
-    MESSAGE,
-    TOMB,
-    VERSIONS,
-    BlockReader,
-    RawRecord,
-    count_record_bytes,
-    decode_message,
-)
-from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger, exclude_sequences
+from natslab.sources.plain_publishes import PlainPublishes
+from natslab.sources.stream_events import deleted_consumer_stream, deleted_stream, find_stream
+from natslab.sources.stream_evidence import note_ack, note_consumer, note_event
+from natslab.sources.stream_files import VERSIONS, BlockReader
+from natslab.sources.stream_ledger import Report
 from natslab.sources.tracked_stream import TrackedStream
-from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
-from natslab.tape.reports import ConsumerReport, decode_report
+from natslab.tape.causes import REPORT_LAG
+from natslab.tape.event import Ack, Deliver, Event, Pub, Server, Snap, Store
 from natslab.tape.tape import Tape
 
 POLL_INTERVAL = 0.1  # seconds between reads of the block files
-READ_SIZE = 1 << 20  # bytes read before yielding to other tasks; takes 10 ms
-MAX_DROPS = 200  # removals that are emitted singly at a time
 REMOVAL_GRACE = 0.3  # seconds that a removal waits for the request that explains it
-LEADER_GRACE = 2.0  # seconds in which a new leader may still apply what the old one had
 MAX_REPORT_DELAY = 0.4  # seconds from a request to its Snap's time; the acks view allows 0.5
+MAX_PUBLISHES = 10_000  # that are kept until their PubAcks or sequences are known
+MAX_OVERHEAD = 10_000  # bytes that a stream counts for a message beyond max_payload, with its subject
 
 _time = operator.attrgetter("t")
+_COPIES_PART = frozenset(
+    ("filter_subject", "subject_transforms", "opt_start_seq", "opt_start_time", "external")
+)
 
 
 class StreamSource:
@@ -83,8 +71,8 @@ class StreamSource:
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
         self._deleted: dict[str, str] = {}  # deleted streams -> when they were created
         self._stream_deletions: dict[str, float] = {}  # their times, also of streams that no report listed
-        self._unlisted: dict[str, Snap] = {}  # streams that only the API's response has described so far
-        self._dropped_early: dict[str, set[int]] = {}  # the sequences of their Drops
+        self._publishes: dict[str, Pub] = {}  # that await a reply, by id
+        self._plain: deque[Pub] = deque(maxlen=MAX_PUBLISHES)  # the latest of the others
         self._deleted_at: dict[Key, float] = {}  # known consumers -> time of their deletion advisory
         self._tape_position = 0  # tape position processed so far
         self._cleanups: list[Callable[[], None]] = []
@@ -115,40 +103,33 @@ class StreamSource:
     def before_delivery(self, attempt: Attempt, delivery: Delivered) -> None:
         """Before a delivery goes on the tape, append the message's Store event if that is still missing.
 
-        For a file stream this reads the new records. Otherwise the message is added to the ledger, which may
-        append Drops. Does nothing for an untracked stream.
+        For a file stream this reads the new records. Otherwise the delivery describes the message.
+        Does nothing for an untracked stream.
         """
         tracked = self._streams.get(attempt.stream)
         if tracked is None:
             return
-        if tracked.blocks is not None:
-            if tracked.ledger.last < attempt.seq:
-                self._read_tape()  # only their PubAcks tell of messages that are already gone
-                self._read_files(attempt.stream, tracked)
-        elif tracked.base < attempt.seq and attempt.seq not in tracked.ahead:
-            self._read_tape()
-            if attempt.seq not in tracked.ahead and tracked.base < attempt.seq:
-                tracked.ahead.add(attempt.seq)
-                removals = tracked.ledger.add_message(attempt.seq, MessageInfo(delivery.subject, attempt.at))
-                self._tape.append(
-                    Store(
-                        t=max(0.0, attempt.at - self._tape.started),
-                        source="streams",
-                        place=tracked.leader,
-                        stream=attempt.stream,
-                        subject=delivery.subject,
-                        seq=attempt.seq,
-                        size=delivery.size,
-                    )
-                )
-                self._emit_drops(attempt.stream, tracked, removals)
+        if tracked.ledger.last < attempt.seq:
+            self._read_tape()  # only their PubAcks tell of messages that are already gone
+            if tracked.blocks is not None:
+                tracked.read_files()
+            elif tracked.created or tracked.config.get("storage") == "memory":
+                tracked.add_delivered(attempt.seq, attempt.at, delivery.subject, delivery.size)
+
+    def note_term(self, term: Ack) -> None:
+        """Record the advisory of a term as evidence. The tape lacks those of a fast consumer."""
+        self._read_tape()
+        if tracked := self._streams.get(term.stream):
+            note_ack(tracked.ledger, term, self._tape.started + term.t)
 
     def apply_limits(self) -> None:
         """Append the Drops that limits have caused, so that no frame shows a stream above its limit."""
         self._read_tape()
-        for name, tracked in () if self.pause_count else tuple(self._streams.items()):
-            if tracked.ledger.has_limit and tracked.blocks is not None and tracked.blocks.has_unread():
-                self._read_files(name, tracked)
+        for tracked in () if self.pause_count else tuple(self._streams.values()):
+            if tracked.ledger.evidence.rules.has_limit:
+                if tracked.blocks is not None and tracked.blocks.has_unread():
+                    tracked.read_files()
+                tracked.settle(REMOVAL_GRACE)
 
     def catch_up(self, grace: float = REMOVAL_GRACE) -> None:
         """Read new tape events and block file records, and append the resulting Store and Drop events.
@@ -161,10 +142,9 @@ class StreamSource:
         ):
             self._registry.flush()  # publishes go on the tape before their results
         self._read_tape()
-        for name, tracked in tuple(self._streams.items()):
-            if tracked.blocks is not None:
-                self._read_files(name, tracked)
-            self._emit_drops(name, tracked, tracked.ledger.settle(grace))
+        for tracked in tuple(self._streams.values()):
+            tracked.read_files()
+            tracked.settle(grace)
 
     def is_settled(self) -> bool:
         """Return whether everything that the last report counts is on the tape.
@@ -176,7 +156,18 @@ class StreamSource:
         return (
             not self.behind
             and len(led) == len(self._streams)
-            and all(tracked.matches_report for tracked in led)
+            and all(tracked.ledger.is_settled and not self._is_disproved(tracked) for tracked in led)
+        )
+
+    def _is_disproved(self, tracked: TrackedStream) -> bool:
+        """Return whether the server holds more than the Drops leave, and no Snap overrules them yet."""
+        emitted_at = self._emitted_at.get((tracked.name,), math.inf)
+        is_current = (
+            tracked.ledger.reports
+            and tracked.ledger.reports[-1].requested > self._tape.started + tracked.dropped_at
+        )
+        return (
+            bool(is_current) and tracked.ledger.surplus < 0 and emitted_at <= tracked.dropped_at + REPORT_LAG
         )
 
     @property
@@ -224,6 +215,8 @@ class StreamSource:
                 continue  # after a restart, what this older report lacks would look lost
             data = consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
             outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
+            if len(key) == 1 and self._is_disproved(tracked := self._streams[key[0]]):
+                outdated |= asset.requested > tracked.dropped_at + REPORT_LAG
             if self._emitted.get(key) != data or self._leaders.get(key) != asset.leader or outdated:
                 self._emitted[key], self._created[key], self._leaders[key] = data, asset.created, asset.leader
                 # A report that is read late must not look newer than the deliveries since it was made.
@@ -262,49 +255,47 @@ class StreamSource:
         report implies. The Snap itself is not appended.
         """
         name, data = asset.key[0], stream_data(asset.key[0], asset.info)
-        tracked = self._streams.get(name) or self._track_stream(asset, data)
-        if tracked.leader != asset.leader:
-            self._change_leader(tracked, asset)
-        # its server restarted with an encryption key
-        if tracked.blocks is not None and tracked.blocks.encrypted:
-            tracked.stop_reading_files()
-        tracked.ledger.note_reported_config(data["config"], self._tape.started + asset.requested)
-        for key, each in present.items() if tracked.ledger.removes_acked else ():
+        tracked = self._streams.get(name)
+        if tracked is None or not tracked.created:
+            tracked = self._list_stream(asset, data)
+        elif tracked.leader != asset.leader:
+            tracked.follow(asset.leader, tracked.blocks and self._open_blocks(asset))
+        if tracked.blocks is not None and tracked.blocks.encrypted:  # its server restarted with a key
+            tracked.follow(asset.leader, None)
+        now = time.time()
+        requested = min(now, self._tape.started + asset.requested)
+        self._configure(tracked, data["config"], requested)
+        for key, each in present.items() if data["config"].get("retention") != "limits" else ():
             if key[0] == name and len(key) > 1:
-                report = decode_report(
-                    Snap(what="consumer", data=each.info | {"stream": name, "name": key[1]})
-                )
-                if isinstance(report, ConsumerReport):
-                    at = self._tape.started + each.requested
-                    tracked.ledger.note_consumer(report, unix_time(each.created), at=at)
+                snap = Snap(what="consumer", data=each.info | {"stream": name, "name": key[1]})
+                at = min(now, self._tape.started + each.requested)
+                note_consumer(tracked.ledger, snap, max(at, unix_time(each.created)), unix_time(each.created))
         data["kept"] = "events" if tracked.blocks is None else "file"
         if "cluster" in asset.info:
             tracked.raft_group = str(asset.info["cluster"].get("raft_group", ""))
             # The leader counts those consumers that are on its own server (measured).
             consumers = {key for key in (*self._emitted, *present) if key[0] == name and len(key) > 1}
             data["state"]["consumer_count"] = max(data["state"]["consumer_count"], len(consumers))
-        self._check_lost_tail(name, tracked, asset)
-        self._reconcile(name, tracked, data["state"])
+        if tracked.blocks is None or not (tracked.blocks.has_more or self.pause_count):
+            state = data["state"]
+            tracked.add_report(
+                Report(state["first_seq"], state["last_seq"], state["messages"], requested, now)
+            )
+            tracked.settle(REMOVAL_GRACE)
         return data
 
-    def _check_lost_tail(self, name: str, tracked: TrackedStream, asset: AssetReport) -> None:
-        """Append a Drop "lost" if a restarted leader's report lacks messages from before its restart.
-
-        A report may lag behind newer messages, but a leader has applied all older ones before it reports.
-        """
-        started = self._started_at.get(asset.leader, math.inf)
-        first = int((asset.info.get("state") or {}).get("last_seq", 0)) + 1
-        message = tracked.ledger.tracked.get(first)
-        if message is not None and message.at - self._tape.started < started < asset.requested:
-            self._emit_lost(name, tracked, first)
-
-    def _emit_lost(self, name: str, tracked: TrackedStream, first: int) -> None:
-        """Append a Drop "lost" for the messages from `first` on, whose sequences the stream will reuse."""
-        restarted = self._tape.started + self._started_at.get(tracked.leader, 0.0)
-        self._emit_drops(name, tracked, [tracked.ledger.truncate(first, restarted)])
-        tracked.last, tracked.base = min(tracked.last, first - 1), min(tracked.base, first - 1)
-        tracked.start_seq = min(tracked.start_seq, first - 1)
-        tracked.ahead = {seq for seq in tracked.ahead if seq < first}
+    def _configure(self, tracked: TrackedStream, config: dict[str, Any], requested: float) -> None:
+        """Apply the configuration from a poll of this unix time, and what the poll shows of the server."""
+        tracked.config = config
+        tracked.ledger.note_config(config, requested)
+        tracked.restarted = self._tape.started + self._started_at.get(tracked.leader, -math.inf)
+        mirror = config.get("mirror") or {}
+        tracked.origin = (
+            self._streams.get(mirror["name"]) if mirror and _COPIES_PART.isdisjoint(mirror) else None
+        )
+        server = self._monitor.reports.get(tracked.leader)
+        sizes = config.get("max_msg_size", 0), server.varz.get("max_payload", 0) if server else 0
+        tracked.ledger.evidence.max_length = min((n for n in sizes if n > 0), default=math.inf) + MAX_OVERHEAD
 
     def _emit_gone(self, key: Key, by: float = math.inf) -> None:
         """Forget a stream or consumer, and append its "gone" Snap, dated no later than tape time `by`.
@@ -320,15 +311,13 @@ class StreamSource:
         self._changed_at.pop(key, None)
         if len(key) == 1:
             data = {"name": key[0], "gone": True}
-            if tracked := self._streams.pop(key[0], None):  # its last messages can no longer be read
-                self._emit_drops(key[0], tracked, tracked.ledger.add_published())
-            self._dropped_early.pop(key[0], None)
+            tracked = self._end_stream(key[0])
             if tracked and self._fleet.topology.meta_members:
                 data["raft_group"] = tracked.raft_group
             self._emit_snap(place, "stream", data, at)
         else:
             if key[0] in self._streams:
-                self._streams[key[0]].ledger.note_consumer_deleted(key[1], self._tape.started + at)
+                self._streams[key[0]].ledger.evidence.retention.end(key[1], self._tape.started + at)
             self._emit_snap(place, "consumer", {"stream": key[0], "name": key[1], "gone": True}, at)
 
     def _emit_snap(self, server: str, kind: str, data: dict[str, Any], at: float | None = None) -> None:
@@ -336,24 +325,51 @@ class StreamSource:
         t = self._tape.now() if at is None else at
         self._tape.append(Snap(t=t, source="streams", place=server, what=kind, data=data))
 
-    def _track_stream(self, asset: AssetReport, data: dict[str, Any]) -> TrackedStream:
-        """Start tracking a stream, apply the events from before its first report, and return its state.
+    def _track_stream(
+        self, name: str, config: dict[str, Any], since: float, last: int, account: str
+    ) -> TrackedStream:
+        """Start tracking a stream that was created at tape time `since`, from the sequence after `last`.
 
-        Opens its block files if they are readable. The early events may append Drops.
+        The events that have waited for it are applied. `account` is "" if an audit has described the stream.
         """
-        config, state, created = data["config"], data["state"], asset.created
-        tracked = self._streams[asset.key[0]] = TrackedStream(
-            asset.leader, created, config, self._open_blocks(asset)
+        is_audited = not account or account in self._fleet.accounts.application_accounts
+        tracked = self._streams[name] = TrackedStream(
+            self._tape,
+            name,
+            config,
+            self._tape.started + since,
+            last,
+            PlainPublishes(self._plain, since),
+            is_audited=is_audited,
         )
-        tracked.ledger.created = unix_time(created)
-        if self._tape_time(created) < 0:
-            # The stream is older than the tape: do not emit its earlier removals.
-            tracked.start_seq = int(state["first_seq"]) - 1
-            tracked.base = tracked.start_seq
-        self._unlisted.pop(asset.key[0], None)
+        if since < 0:
+            tracked.ledger.evidence.note_blind(self._tape.started)
+        return tracked
+
+    def _apply_early(self, since: float) -> None:
+        """Apply the events that have waited for their stream, except those from before tape time `since`."""
         early, self._early = self._early, deque(maxlen=self._early.maxlen)
-        since = self._tape_time(created)
         self._apply_events(list(early), since)
+
+    def _list_stream(self, asset: AssetReport, data: dict[str, Any]) -> TrackedStream:
+        """Start to follow the reports and files of a stream that a poll has listed for the first time."""
+        name, config, since = asset.key[0], data["config"], self._tape_time(asset.created)
+        tracked = self._streams.get(name)
+        if tracked is None or tracked.since < unix_time(asset.created):
+            # What had left a stream before the tape began gets no Drop.
+            first = data["state"]["first_seq"] if since < 0 else config.get("first_seq", 0)
+            tracked = self._track_stream(name, config, since, max(0, first - 1), asset.info["account"])
+        tracked.created = asset.created
+        tracked.follow(asset.leader, self._open_blocks(asset))
+        self._apply_early(since)
+        return tracked
+
+    def _end_stream(self, name: str) -> TrackedStream | None:
+        """Stop tracking a stream, append its last Drops, and return it; None if it was not tracked."""
+        tracked = self._streams.pop(name, None)
+        if tracked is not None:
+            tracked.add_announced()  # its last messages can no longer be read
+            tracked.settle(is_final=True)
         return tracked
 
     def _open_blocks(self, asset: AssetReport) -> BlockReader | None:
@@ -370,110 +386,31 @@ class StreamSource:
         blocks = BlockReader(process.config.store / "jetstream" / account / "streams" / str(config["name"]))
         return blocks if blocks.readable else None
 
-    def _change_leader(self, tracked: TrackedStream, asset: AssetReport) -> None:
-        """Switch a stream to its new leader, and continue reading in that server's files.
-
-        If those cannot be read, the stream is tracked from events and counters only.
-        """
-        tracked.leader, tracked.moved_at = asset.leader, time.monotonic()
-        if tracked.blocks is not None:
-            tracked.blocks = self._open_blocks(asset)
-            if tracked.blocks is None:
-                tracked.stop_reading_files()
-            else:
-                tracked.blocks.seek(tracked.ledger.last)
-
     def _tape_time(self, stamp: str) -> float:
         """Convert a server timestamp to tape seconds (negative if before the tape); 0 if it is missing."""
         return at - self._tape.started if (at := unix_time(stamp)) else 0.0
-
-    def _reconcile(self, name: str, tracked: TrackedStream, state: dict[str, Any]) -> None:
-        """Append the Store and Drop events needed for the tape to match a stream's reported `state`.
-
-        Does nothing while reading its files is paused or behind. Otherwise it reads new records, updates the
-        ledger and stores the reported counters. If reports keep ending before what was read, that tail is
-        dropped and the ledger is replaced.
-        """
-        ledger, last = tracked.ledger, int(state["last_seq"])
-        if tracked.blocks is not None:
-            if tracked.blocks.has_more or self.pause_count:
-                return  # there is a backlog; the counters are ahead of it
-            self._read_files(name, tracked)
-        if tracked.blocks is None:
-            self._emit_unreported(name, tracked, state)
-        elif ledger.last < tracked.last <= last:
-            # The server had these one report ago, but they are in no readable file.
-            self._emit_count(name, tracked, tracked.last, tracked.last - max(ledger.last, tracked.start_seq))
-        tracked.short_reports = (
-            tracked.short_reports + 1 if last < ledger.last and last == tracked.last else 0
-        )
-        if tracked.short_reports > 2 and time.monotonic() - tracked.moved_at > LEADER_GRACE:
-            self._emit_drops(
-                name, tracked, [Removal(last + 1, ledger.last, ledger.last - last, "", "inferred")]
-            )
-            tracked.ledger = ledger = StreamLedger(ledger.config, counters_only=tracked.blocks is None)
-            ledger.messages, ledger.first, ledger.last = int(state["messages"]), int(state["first_seq"]), last
-            tracked.base, tracked.ahead, tracked.short_reports = last, set(), 0
-        tracked.last, tracked.messages = last, int(state["messages"])
-        self._emit_drops(name, tracked, ledger.settle(REMOVAL_GRACE))
-        if ledger.last or not int(state["messages"]):
-            self._emit_drops(
-                name,
-                tracked,
-                ledger.reconcile(state, REMOVAL_GRACE, tracked.blocks.removed if tracked.blocks else list),
-            )
-
-    def _emit_unreported(self, name: str, tracked: TrackedStream, state: dict[str, Any]) -> None:
-        """Append bulk Stores for sequences that no client reported, up to the previous server report.
-
-        Counts them in the ledger, and advances `tracked.base` past them. `state` is not used.
-        """
-        if tracked.base < 0:
-            tracked.base = 0
-        start, emitted = (
-            tracked.base + 1,
-            sorted(seq for seq in tracked.ahead if tracked.base < seq <= tracked.last),
-        )
-        for seq in [*emitted, tracked.last + 1]:
-            if start < seq:
-                self._emit_count(name, tracked, seq - 1, seq - start)
-            start = seq + 1
-        tracked.base = max(tracked.base, tracked.last)
-        while tracked.base + 1 in tracked.ahead:
-            tracked.base += 1
-        tracked.ahead = {seq for seq in tracked.ahead if seq > tracked.base}
-
-    def _emit_count(self, name: str, tracked: TrackedStream, last: int, count: int) -> None:
-        """Add `count` messages ending at `last` to the ledger and append one Store for them, if count > 0."""
-        if count <= 0:
-            return
-        tracked.ledger.add_count(last, count)
-        self._tape.append(
-            Store(
-                t=self._tape.now(), source="streams", place=tracked.leader, stream=name, seq=last, count=count
-            )
-        )
 
     # --- client events and advisories ----------------------------------------------------------
 
     def _read_tape(self) -> None:
         """Apply the tape events since the last call: PubAcks, acks, removal requests and stream deletions.
 
-        A stream deletion appends "gone" Snaps for it and its consumers, and a PubAck may append Drops. Also
+        A stream deletion appends "gone" Snaps for it and its consumers, and the stream's last Drops. Also
         records each consumer's latest activity.
         """
         head = self._tape.head
         if head == self._tape_position:
             return
         events: list[Event] = []
-        for event in self._tape.between(self._tape_position, head):
+        position, self._tape_position = self._tape_position, head
+        for event in self._tape.between(position, head):
             if name := deleted_stream(event):
                 self._stream_deletions[name] = event.t
-                if name in self._unlisted:
+                tracked = self._streams.get(name)
+                if tracked and not tracked.created and tracked.since < self._tape.started + event.t:
                     self._apply_events(events)
-                    self._apply_early_limits(self._unlisted.pop(name), event.t)
                     events = []
-                    self._dropped_early.pop(name, None)
+                    self._end_stream(name)
             if (name,) in self._emitted and event.t > self._tape_time(self._created[(name,)]):
                 # Later events with this name concern a new stream.
                 self._apply_events(events)
@@ -482,9 +419,13 @@ class StreamSource:
                 for key in [key for key in self._emitted if key[0] == name and len(key) > 1]:
                     self._emit_gone(key, event.t)
                 self._emit_gone((name,), event.t)
+            if isinstance(event, Pub):
+                if event.reply:
+                    self._publishes[event.id] = event
+                elif not event.dry:
+                    self._plain.append(event)
+                continue
             if isinstance(event, Deliver | Ack):
-                if isinstance(event, Deliver) and event.how == "observed" and event.stream in self._streams:
-                    self._streams[event.stream].ledger.note_delivery(event.seq)
                 key = event.stream, event.consumer
                 if key in self._emitted:
                     self._active_at[key] = max(self._active_at.get(key, 0.0), event.t)
@@ -500,288 +441,59 @@ class StreamSource:
                 key = tuple(event.data[part] for part in ("stream", "name") if part in event.data)
                 if key in self._emitted:
                     self._emitted_at[key] = -math.inf  # repeat its report, which may be newer
-                elif event.what == "stream" and "config" in event.data:
-                    self._unlisted[key[0]] = event
                 elif event.what == "stream":
-                    self._unlisted.pop(key[0], None)
+                    self._apply_events(events)
+                    events = []
+                    self._on_unlisted_stream(event)
             elif isinstance(event, Server) and event.state == "starting":
                 self._on_server_start(event)
             events.append(event)
-        self._tape_position = head
         self._apply_events(events)
-        for response in self._unlisted.values():
-            self._apply_early_limits(response)
+        if len(self._publishes) > 2 * MAX_PUBLISHES:
+            self._publishes = dict(list(self._publishes.items())[-MAX_PUBLISHES:])
 
-    def _apply_early_limits(self, response: Snap, until: float = math.inf) -> None:
-        """Append the Drops that PubAcks imply for a stream that no poll has listed, and perhaps none will."""
-        name, config = response.data["name"], response.data["config"]
-        tracked = TrackedStream(response.place, "", config, None)
-        if tracked.ledger.has_limit and not config.get("subject_transform"):
-            self._streams[name] = tracked
-            self._apply_events([e for e in self._early if find_stream(e) == name and e.t < until], response.t)
-            del self._streams[name]
+    def _on_unlisted_stream(self, response: Snap) -> None:
+        """Track an empty stream from the API's response until a poll lists it; perhaps none will."""
+        name, state = response.data["name"], response.data.get("state")
+        is_current = response.t > self._stream_deletions.get(name, -math.inf)
+        if state is None:
+            self._end_stream(name)
+        elif name not in self._streams and not state["messages"] and is_current:
+            tracked = self._track_stream(name, response.data["config"], response.t, state["last_seq"], "")
+            tracked.leader = response.place
+            self._apply_early(response.t)
 
     def _on_server_start(self, event: Server) -> None:
         """Record when a server starts, and read its streams' last blocks again: their ends may be lost."""
         self._started_at[event.name] = event.t
         for tracked in self._streams.values():
-            if tracked.leader == event.name and tracked.blocks is not None:
-                tracked.blocks.seek(tracked.ledger.last)
+            if tracked.leader == event.name:
+                tracked.restarted = self._tape.started + event.t
+                tracked.reread()
 
     def _apply_events(self, events: list[Event], since: float = -math.inf) -> None:
-        """Apply clients' Stores, acks, API responses and removal advisories to the ledgers, by their time.
+        """Apply clients' Stores, acks, API responses and advisories to their streams, by their time.
 
-        This may append Drops. Events of streams that are not tracked yet are kept for later.
+        Events of streams that are not tracked yet are kept for later. Those before tape time `since` concern
+        an earlier stream with the same name.
         """
+        events = [event for event in events if find_stream(event)]
         # PubAcks to different clients may arrive out of order.
-        stores = [e for e in events if isinstance(e, Store) and e.client and e.seq and not e.duplicate]
-        evidence = []
-        for event in events:
-            acked = (
-                isinstance(event, Ack)
-                and event.verb in ("ack", "term")
-                and not (event.removed or event.ignored)
-            )
-            advisory = isinstance(event, Snap) and event.what == "advisory"
-            is_removal = advisory and (removal_stream(event) or deleted_consumer_stream(event))
-            if acked or is_removal or described_stream(event):
-                evidence.append(event)
-            if isinstance(event, Snap) and is_removal and ".MSG.DELETE." in event.data.get("subject", ""):
-                # Its audit can be dated after the next message, so the ledger must know of it in advance.
-                tracked, request = self._streams.get(removal_stream(event)), event.data["request"]
-                if tracked and isinstance(request, dict) and request.get("seq") and event.t >= since:
-                    tracked.ledger.note_delete(int(request["seq"]), self._tape.started + event.t)
-        by_stream = itertools.groupby(sorted(stores, key=lambda e: (e.stream, e.seq)), lambda e: e.stream)
-        runs = [list(run) for _, run in by_stream]
-        for event in heapq.merge(sorted(evidence, key=_time), *runs, key=_time):
-            self._apply_event(event, since)
-
-    def _apply_event(self, event: Event, since: float = -math.inf) -> None:
-        """Apply an event to its stream's ledger, or keep it for later if that stream is not tracked yet.
-
-        Events before `since`, the stream's creation in tape seconds, are ignored. A Store is applied only if
-        the stream's files are not read, and may append Drops. A consumer deletion also records its time for
-        the "gone" Snap.
-        """
-        name = find_stream(event)
-        tracked = self._streams.get(name)
-        if tracked is None:
-            self._early.append(event)
-        elif event.t < since:
-            return  # it concerns an earlier stream with this name
-        elif isinstance(event, Store):
-            if tracked.blocks is None:
-                self._apply_pub_ack(tracked, event)
-            elif event.count == 1:
-                at, length = self._tape.started + event.t, count_record_bytes(event.subject, event.size)
-                tracked.ledger.note_pub_ack(event.seq, MessageInfo(event.subject, at, length))
-        elif isinstance(event, Ack):
-            config = self._emitted.get((name, event.consumer), {}).get("config") or {}
-            term = event.verb == "term"
-            below = not term and config.get("ack_policy") == "all"
-            tracked.ledger.note_ack(
-                event.seq, event.consumer, self._tape.started + event.t, term=term, below=below
-            )
-        elif isinstance(event, Snap) and deleted_consumer_stream(event):
-            key = name, str(event.data["consumer"])
-            if key in self._emitted and event.t > self._tape_time(self._created[key]):
-                self._deleted_at[key] = event.t
-            tracked.ledger.note_consumer_deleted(str(event.data["consumer"]), self._tape.started + event.t)
-        elif isinstance(event, Snap) and event.what == "stream":
-            tracked.ledger.note_update(event.data["config"], self._tape.started + event.t)
-        elif isinstance(event, Snap) and event.what == "consumer":
-            if isinstance(report := decode_report(event), ConsumerReport):
-                tracked.ledger.note_consumer(report, self._tape.started + event.t)
-        elif isinstance(event, Snap):
-            self._apply_removal_audit(tracked, event)
-
-    def _apply_pub_ack(self, tracked: TrackedStream, store: Store) -> None:
-        """Add a client's Store to the ledger unless it is known, and append any resulting Drops.
-
-        Adds its sequences to `tracked.ahead` and notes a rollup. A bulk Store is only counted.
-        """
-        first = store.seq - store.count + 1
-        if store.seq <= tracked.base or store.seq in tracked.ahead:
-            return
-        tracked.ahead.update(range(first, store.seq + 1))
-        if store.count > 1:
-            tracked.ledger.add_count(store.seq, store.count)
-            return
-        headers = dict(store.headers)
-        info = _message_info(store.subject, self._tape.started + store.t, 0, headers)
-        self._note_headers(tracked, store.seq, store.subject, headers)
-        self._emit_drops(store.stream, tracked, tracked.ledger.add_message(store.seq, info))
-
-    def _apply_removal_audit(self, tracked: TrackedStream, event: Snap) -> None:
-        """Record an audited purge or message delete request in the stream's ledger.
-
-        If the stream's files are not read, a deleted message is also noted as erased.
-        """
-        body = event.data["request"]
-        request = body if isinstance(body, dict) else {}
-        seq = int(request.get("seq") or 0)
-        if ".PURGE." in event.data["subject"]:
-            purged = int(event.data.get("purged") or 0)
-            at = event.t + self._tape.started
-            unknown_scope = body != "" and not isinstance(
-                body, dict
-            )  # only an empty request is for everything
-            tracked.ledger.note_purge(Purge(at, str(request.get("filter") or ""), seq, purged, unknown_scope))
-        else:
-            tracked.ledger.note_delete(seq, event.t + self._tape.started)
-            if tracked.blocks is None and seq:
-                tracked.ledger.note_erased(seq)
-
-    # --- files -------------------------------------------------------------------------------
-
-    def _read_files(self, name: str, tracked: TrackedStream) -> None:
-        """Read a stream's new block records, update its ledger, and append Store and Drop events.
-
-        A file in an unexpected format switches the stream to events and counters only. Reads about READ_SIZE
-        bytes; messages above the rate allowance become one bulk Store. Does nothing without a block reader,
-        or if the stream was recreated.
-        """
-        blocks = tracked.blocks
-        if blocks is None or not blocks.was_created_at(tracked.created):
-            return  # the stream was recreated; the next report will show that
-        try:
-            records = blocks.read(READ_SIZE)
-        except ValueError:
-            tracked.stop_reading_files()
-            return
-        if not records:
-            return
-        if reused := _find_reused_seq(tracked.ledger, records):
-            self._emit_lost(name, tracked, reused)
-        top = max(tracked.ledger.last, tracked.start_seq)
-        new = [raw for raw in records if raw.kind == MESSAGE and raw.seq > top]
-        singles = tracked.take_allowance(len(new))
-        if len(new) > singles:
-            self._emit_bulk(name, tracked, new[: len(new) - singles])
-        done = max(tracked.ledger.last, tracked.start_seq)
-        removals: list[Removal] = []
-        for raw in records:
-            if raw.seq > done:
-                if not tracked.start_seq:
-                    # Skipped sequences were removed before they could be read.
-                    tracked.ledger.note_missed(raw.seq if raw.kind == TOMB else raw.seq - 1)
-                if raw.kind == MESSAGE:
-                    self._emit_drops(name, tracked, removals)
-                    removals = self._emit_message(name, tracked, raw)
-                elif raw.kind == ERASED:
-                    tracked.ledger.note_missed(raw.seq)
-            if raw.kind == TOMB and (not blocks.repeated or raw.seq in tracked.ledger.tracked):
-                tracked.ledger.note_erased(raw.seq)
-        self._emit_drops(name, tracked, removals)
-
-    def _date_stamp(self, at: float) -> float:
-        """Return the tape seconds by which the server had stamped a message with the Unix time `at`."""
-        t = at - self._tape.started
-        return max(t, min(t + SERVER_CLOCK_STEP, self._tape.now()))
-
-    def _emit_message(self, name: str, tracked: TrackedStream, raw: RawRecord) -> list[Removal]:
-        """Append a Store for one record, add it to the ledger, and return the removals that it causes.
-
-        Also notes a rollup header. The caller appends the Drops.
-        """
-        message = decode_message(raw)
-        headers = dict(message.headers)
-        at = raw.at / 1e9
-        store = Store(
-            t=max(0.0, self._date_stamp(at)),
-            source="streams",
-            place=tracked.leader,
-            stream=name,
-            subject=message.subject,
-            seq=raw.seq,
-            size=raw.size,
-            payload=message.payload,
-            headers=message.headers,
-        )
-        if raw.seq not in self._dropped_early.get(name, ()):  # otherwise the tape has its PubAck and Drop
-            self._tape.append(store)
-        removals = tracked.ledger.add_message(
-            raw.seq, _message_info(message.subject, at, raw.length, headers)
-        )
-        self._note_headers(tracked, raw.seq, message.subject, headers)
-        return removals
-
-    def _emit_bulk(self, name: str, tracked: TrackedStream, new: list[RawRecord]) -> None:
-        """Add records to the ledger, and append one Store for all of them and any Drops that they cause.
-
-        They are only counted, unless the stream has a per-subject limit.
-        """
-        removals: list[Removal] = []
-        if int(tracked.ledger.config.get("max_msgs_per_subject") or 0) > 0:
-            # Track each message, to know which one it replaces.
-            for raw in new:
-                message = decode_message(raw)
-                info = _message_info(message.subject, raw.at / 1e9, raw.length, dict(message.headers))
-                removals += tracked.ledger.add_message(raw.seq, info)
-        else:
-            tracked.ledger.add_count(new[-1].seq, len(new))
-        self._tape.append(
-            Store(
-                t=max(0.0, self._date_stamp(new[-1].at / 1e9)),
-                source="streams",
-                place=tracked.leader,
-                stream=name,
-                seq=new[-1].seq,
-                count=len(new),
-                size=sum(raw.size for raw in new),
-            )
-        )
-        self._emit_drops(name, tracked, removals)
-
-    def _note_headers(self, tracked: TrackedStream, seq: int, subject: str, headers: dict[str, str]) -> None:
-        """Record what a message's headers remove: a finished schedule, or what it rolls up."""
-        if headers.get("Nats-Schedule-Next") == "purge":
-            tracked.ledger.note_schedule_end(headers.get("Nats-Scheduler", ""))
-        rollup = headers.get("Nats-Rollup")
-        if rollup:
-            tracked.ledger.note_rollup(seq, subject if rollup == "sub" else "")
-
-    def _emit_drops(self, name: str, tracked: TrackedStream, removals: list[Removal]) -> None:
-        """Append a Drop for each removal; above MAX_DROPS, one for each reason with only the count."""
-        early = self._dropped_early.get(name, set())
-        removals = exclude_sequences(removals, early) if early else removals
-        if not tracked.created:
-            self._dropped_early.setdefault(name, early).update(
-                seq for each in removals for seq in range(each.seq, each.last + 1)
-            )
-        if len(removals) > MAX_DROPS:
-            # Emit only a count for each reason.
-            sums: dict[tuple[Any, ...], int] = {}
-            for removal in removals:
-                sums[removal[3:]] = sums.get(removal[3:], 0) + removal.number
-            removals = [Removal(0, 0, number, *key) for key, number in sums.items()]
-        for removal, cause in tracked.ledger.split_by_cause(removals):
-            self._tape.append(
-                Drop(
-                    t=self._date_stamp(cause.at) if cause.at else self._tape.now(),
-                    by=cause.by,
-                    source="streams",
-                    place=tracked.leader,
-                    how=removal.how,
-                    why=removal.why,
-                    stream=name,
-                    seq=removal.seq,
-                    last=removal.last if removal.last > removal.seq else 0,
-                    count=removal.number,
-                )
-            )
-
-
-def _find_reused_seq(ledger: StreamLedger, records: list[RawRecord]) -> int:
-    """Return the first sequence under which a record replaces an older message of the ledger; 0 if none."""
-    for raw in records:
-        known = ledger.tracked.get(raw.seq) if raw.kind == MESSAGE else None
-        if known is not None and raw.at / 1e9 > known.at:
-            return raw.seq
-    return 0
-
-
-def _message_info(subject: str, at: float, length: int, headers: dict[str, str]) -> MessageInfo:
-    """Return the ledger's MessageInfo for a message, with the TTL and flags from its headers."""
-    ttl = parse_ttl(headers.get("Nats-TTL", ""))
-    return MessageInfo(subject, at, length, ttl, "Nats-Marker-Reason" in headers)
+        stores = sorted((e for e in events if isinstance(e, Store)), key=lambda e: (e.stream, e.seq))
+        runs = [list(run) for _, run in itertools.groupby(stores, lambda e: e.stream)]
+        evidence = sorted((event for event in events if not isinstance(event, Store)), key=_time)
+        for event in heapq.merge(evidence, *runs, key=_time):
+            name = find_stream(event)
+            tracked = self._streams.get(name)
+            if tracked is None:
+                self._early.append(event)
+            elif event.t < since:
+                continue
+            elif isinstance(event, Store):
+                tracked.add_pub_ack(event, self._publishes.pop(event.id, None))
+            else:
+                note_event(tracked.ledger, event, self._tape.started + event.t)
+                if isinstance(event, Snap) and deleted_consumer_stream(event):
+                    key = name, str(event.data["consumer"])
+                    if key in self._emitted and event.t > self._tape_time(self._created[key]):
+                        self._deleted_at[key] = event.t

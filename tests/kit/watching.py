@@ -86,6 +86,7 @@ async def watching(
     acks = AckSource(fleet, hub, tape, monitor)
     advisories = AdvisorySource(fleet, hub, tape, acks, monitor)
     streams = StreamSource(fleet, hub, tape, monitor)
+    advisories.terminated.add(streams.note_term)
     clients.delivery_hooks = (streams.before_delivery, acks.before_delivery)
     parts: list[Any] = [servers, clients, traces, acks, advisories, streams, monitor]
     started = []
