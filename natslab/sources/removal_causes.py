@@ -119,6 +119,8 @@ class Evidence:
         self.deletions: dict[int, float] = {}  # sequence -> unix seconds
         #: Requests, acks or advisories can have gone unobserved until this unix time.
         self.blind_until = 0.0 if is_audited else math.inf
+        #: The unix time of the latest deletion whose audit lacks the sequence; 0 if there is none.
+        self.deleted_until = 0.0
         #: A message that arrived by this sequence can have displaced others that the ledger could not name.
         self.unenforced = 0
         #: The last sequence whose headers are unknown.
@@ -161,6 +163,7 @@ class Evidence:
         self._checked = last
         self.unenforced, self.unread = (0 if seq <= last else seq for seq in (self.unenforced, self.unread))
         self.blind_until = 0.0 if self.blind_until < at else self.blind_until
+        self.deleted_until = 0.0 if self.deleted_until < at else self.deleted_until
         self.purges = [purge for purge in self.purges if purge.at > at]
         self.deletions = {seq: when for seq, when in self.deletions.items() if when > at}
         if self._rollups and max(causes[-1].by for causes in self._rollups.values()) <= last:
@@ -180,7 +183,9 @@ class Evidence:
     def may_hide_removals(self, at: float, *, has_tombstones: bool) -> bool:
         """Return whether messages other than the oldest can have left unnoticed by unix time `at`."""
         rules = self.rules
-        if self.blind_until or any(p.remaining and p.at < at and not p.is_applied for p in self.purges):
+        if self.blind_until or (self.deleted_until and not has_tombstones):
+            return True
+        if any(p.remaining and p.at < at and not p.is_applied for p in self.purges):
             return True
         if has_tombstones:
             return False
@@ -223,7 +228,10 @@ class Evidence:
         run, hint = vacancy.run, vacancy.hint
         if run.first in self.deletions:
             return [Cause("deleted", self.deletions[run.first])]
-        if hint and hint.why in ("no interest", SKIPPED) and run.since >= self.blind_until:
+        unseen = {
+            why for why, at in (("", self.blind_until), ("deleted", self.deleted_until)) if run.since < at
+        }
+        if hint and hint.why in ("no interest", SKIPPED) and not unseen:
             return [hint]
         by_consumers, may_be_acked = self._list_by_consumers(run)
         causes = [
@@ -250,8 +258,8 @@ class Evidence:
             possible.add("purged")
         if self.may_skip(run):
             possible.add(SKIPPED)
-        if run.since < self.blind_until and not (earliest and earliest.why in ("acked", "terminated")):
-            possible.add("")
+        if not (earliest and earliest.why in ("acked", "terminated")):
+            possible |= unseen
         if earliest:
             return [earliest, *map(Cause, possible - {earliest.why})]
         return [Cause(why) for why in possible or ["acked"] * may_be_acked]

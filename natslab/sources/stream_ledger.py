@@ -92,7 +92,7 @@ class StreamLedger:
     def note_deletion(self, seq: int, at: float) -> None:
         """Record that a request deleted a message at unix time `at`; `seq` is 0 if it is unknown which."""
         if not seq:
-            self.evidence.note_blind(at)
+            self.evidence.deleted_until = max(self.evidence.deleted_until, at)
             return
         self.evidence.note_deletion(seq, at)
         self.contents.update(seq, seq, is_doubtful=False)

@@ -199,7 +199,7 @@ class TrackedStream:
             ledger.vacate(start, last, time.time())
 
     def _add_plain(self, run: Run, before: float) -> bool:
-        """Add a run's messages from their publishes before a unix time, and return whether those are known."""
+        """Add a run's messages from their publishes before a unix time; return whether those are known."""
         publishes = (
             [] if self.blocks else self._plain.take(self.config, run.count, before - self._tape.started)
         )
@@ -389,7 +389,7 @@ class TrackedStream:
                     by=by,
                     source="streams",
                     place=self.leader,
-                    how="observed" if why in ("purged", "deleted") else "inferred",
+                    how="observed" if why == "purged" or (why == "deleted" and (at or by)) else "inferred",
                     why=why,
                     stream=self.name,
                     seq=seq,
