@@ -70,6 +70,7 @@ class StreamLedger:
         self._updated_at = 0.0
         self._applied: Report | None = None
         self._counted: Report | None = None
+        self._is_suspended = False  # a waiting vacancy may stand for a purge whose audit is in transit
         self._uncounted: set[str] = set()  # the causes of doubtful vacancies that no report has counted yet
 
     # --- evidence ----------------------------------------------------------------------------
@@ -326,20 +327,19 @@ class StreamLedger:
         oldest = self._applied.first if self._applied and self._applied.messages else math.inf
         vacancies, self._noticed = self._noticed, []
         if len(self._waiting) <= MAX_WAITING or self._waiting[0].noticed <= end or mature:
-            vacancies, self._waiting = self._waiting + vacancies, []
+            vacancies, self._waiting, self._is_suspended = self._waiting + vacancies, [], False
         removals: list[Removal] = []
         contested: list[tuple[Run, set[str]]] = []
-        is_suspended = False
         for vacancy in (part for whole in vacancies for part in evidence.split(whole)):
             run, is_mature = vacancy.run, vacancy.noticed <= end
             causes = evidence.list_causes(vacancy, oldest if is_mature and not vacancy.hint else math.inf)
             cause = causes[0] if len(causes) == 1 else Cause("")
             if not is_mature:
                 # After a purge, the files have a tombstone only of the last message.
-                is_suspended |= not causes and run.last == vacancy.last
+                self._is_suspended |= run.last == vacancy.last and not any(each.at for each in causes)
                 is_early = cause.why in ("no interest", SKIPPED) and now - vacancy.noticed < grace
                 is_certain = cause.at or cause.why == "purged"
-                if not is_certain or is_early or run.is_doubtful or (is_suspended and vacancy.hint):
+                if not is_certain or is_early or run.is_doubtful or (self._is_suspended and vacancy.hint):
                     self._waiting.append(vacancy)
                     continue
             whys = {each.why for each in causes} or {""}

@@ -296,7 +296,8 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
     """A stream stored a message, or refused it.
 
     With `client` set, this is the PubAck that the client got; otherwise it was read from the stream. Both may
-    report the same message, which (`stream`, `seq`) identifies.
+    report the same message, which (`stream`, `seq`) identifies. No Store covers a sequence that the stream
+    may have skipped, and a message that left before natslab could read it may have only a `Drop`.
 
     Attributes
     ----------
@@ -329,7 +330,10 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
 
 
 class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
-    """Messages were lost, or removed from a stream.
+    """Messages were lost, or sequences of a stream have become vacant.
+
+    Each sequence is in at most one Drop. At rest, a stream's messages and the counts of its Drops add up to
+    the sequences that it has assigned since the tape began. A reason is given only if no other is possible.
 
     Attributes
     ----------
@@ -337,12 +341,13 @@ class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
         ttl, rollup, acked, terminated, no interest, consumer deleted (the last consumer that still needed
         it), deleted, purged, marker, new max_msgs, new max_bytes, new max_msgs_per_subject (a limit that was
         lowered), lost (in a crash; later messages reuse their sequences), filter changed (so that no consumer
-        needed it), skipped (a mirror never stored it).
+        needed it), skipped (there never was a message: a mirror's gap, or what a purge past the end jumps
+        over), absent (it is unknown whether there ever was one).
     id: the message's id, if known.
     client: the label of the client concerned, or "".
     stream: the stream that they left, or "".
     seq: the first stream sequence; 0 if unknown.
-    count: the number of messages.
+    count: the number of messages or sequences; for "lost", of the messages that were still held.
     last: the last stream sequence if there are several; none from `seq` to `last` remains.
     by: the sequence of the message whose storing removed them, through a limit or a rollup; else 0.
     """

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ import nats
 import pytest
 from nats.js.api import RetentionPolicy, StorageType, StoreCompression
 
+from natslab import Lab
 from natslab.loop import run
 from natslab.sources.ack_subject import Attempt
 from natslab.sources.stream_files import MESSAGE, BlockReader, decode_message
@@ -526,3 +528,75 @@ def test_a_read_for_a_delivery_knows_what_unread_messages_have_displaced(limit, 
             assert by_limit == [(seq, limit, 3) for seq in displaced]
 
     run(go())
+
+
+async def count_causes(w: Watched, stream: str = S) -> Counter[str]:
+    """Wait until the tape has settled, and return the number of sequences for each cause of a Drop."""
+    assert await w.jetstream(TIMEOUT), "not settled"
+    causes = Counter[str]()
+    for drop in w.all(Drop, stream=stream):
+        causes[drop.why] += drop.count
+    return causes
+
+
+@pytest.mark.slow
+@BOTH
+def test_purge_past_the_end_skips_sequences(storage: StorageType) -> None:
+    async def go() -> None:
+        async with watching() as w:
+            js = (await w.connect("a")).jetstream()
+            await make(js, storage=storage)
+            await put(js, "s.1", "s.2", "s.3")
+            await agree(w, js)
+            await js.purge_stream(S, seq=50)
+            assert await count_causes(w) == {"purged": 3, "skipped": 46}
+            assert max(store.seq for store in w.all(Store)) == 3
+
+    run(go())
+
+
+@pytest.mark.slow
+def test_publishes_without_a_pub_ack_are_measured_with_their_headers() -> None:
+    async def go() -> None:
+        async with watching() as w:
+            client = await w.connect("a")
+            js = client.jetstream()
+            await make(js, retention="workqueue", max_msgs=5, max_bytes=1000, storage="memory")
+            assert await w.jetstream()
+            for _ in range(10):
+                await client.publish("s.a", b"x", headers={"Note": "n" * 300})
+            while (state := (await js.stream_info(S)).state).last_seq < 10:
+                await asyncio.sleep(0.01)
+            assert await count_causes(w) == {"max_bytes": 8}
+            assert w.streams._streams[S].ledger.contents.bytes == state.bytes
+
+    run(go())
+
+
+@pytest.mark.slow
+@BOTH
+def test_gaps_of_a_mirror_are_neither_stored_nor_removed(storage: StorageType) -> None:
+    async def go() -> None:
+        async with watching() as w:
+            js = (await w.connect("a")).jetstream()
+            await make(js, max_msgs_per_subject=1)
+            await put(js, *["s.a"] * 4, "s.b", "s.b")
+            await js.add_stream(name="COPY", mirror=nats.js.api.StreamSource(name=S), storage=storage)
+            while (await js.stream_info("COPY")).state.last_seq < 6:
+                await asyncio.sleep(0.01)
+            assert await count_causes(w, "COPY") == {"skipped": 4}
+            assert {(store.seq, store.count) for store in w.all(Store, stream="COPY")} <= {(4, 1), (6, 1)}
+
+    run(go())
+
+
+@pytest.mark.slow
+def test_stream_of_an_account_from_the_configuration_is_reported() -> None:
+    with Lab.start() as lab:
+        lab.configure("accounts { SHOP { jetstream: enabled, users: [{user: till, password: x7Gq92kdAb}] } }")
+        lab.run("stream add SALES --subjects sales --defaults --user till --password x7Gq92kdAb")
+        lab.run("pub sales tea -J --user till --password x7Gq92kdAb")
+        run(lab._monitor.poll())
+        lab.settle(TIMEOUT)
+        stores = [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
+        assert [(store.stream, store.payload) for store in stores] == [("SALES@SHOP", b"tea")]
