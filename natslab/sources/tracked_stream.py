@@ -7,6 +7,7 @@ import time
 from bisect import bisect_left, insort
 from collections import Counter
 from collections.abc import Iterable
+from itertools import groupby
 from operator import attrgetter
 from typing import Any
 
@@ -342,14 +343,22 @@ class TrackedStream:
         self._emit_store(t, last.seq, len(records), size=size)
         needs_headers = rules.allows_ttl or rules.allows_rollup or rules.allows_schedules
         needs_subjects = needs_headers or rules.max_msgs_per_subject or rules.retention == "interest"
-        if not needs_subjects and not rules.max_bytes:
-            since, until = sorted((records[0].at / 1e9, last.at / 1e9))
-            self._add(Run(records[0].seq, last.seq, since, until, ttl=0.0, was_kept=True), {})
-            return
-        for raw in records:
-            subject, _, pairs = decode_message(raw)
-            at, headers = raw.at / 1e9, dict(pairs)
-            self._add(_describe(raw.seq, at, at, subject, raw.length, headers, was_kept=True), headers)
+
+        def find_kind(raw: RawRecord) -> tuple[str, int, int]:
+            """Return what the records of one run share: a subject, a length, and a single one's sequence."""
+            subject, _, headers = decode_message(raw) if needs_subjects else ("", b"", [])
+            is_single = rules.max_msgs_per_subject or (headers and needs_headers)
+            return subject, raw.length if rules.max_bytes else 0, raw.seq if is_single else 0
+
+        for (subject, length, single), alike in groupby(records, find_kind):
+            first, *others = alike
+            since, end = first.at / 1e9, others[-1] if others else first
+            if single:
+                headers = dict(decode_message(first).headers)
+                self._add(_describe(single, since, since, subject, length, headers, was_kept=True), headers)
+            else:
+                until = max(since, end.at / 1e9)
+                self._add(Run(first.seq, end.seq, since, until, subject, length, 0.0, was_kept=True), {})
 
     def _date_copy(self, at: float) -> float:
         """Return the unix time by which a message with the timestamp `at` was stored."""
