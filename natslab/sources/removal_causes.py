@@ -228,6 +228,8 @@ class Evidence:
         run, hint = vacancy.run, vacancy.hint
         if run.first in self.deletions:
             return [Cause("deleted", self.deletions[run.first])]
+        if hint and self._is_uneventful():
+            return [hint]
         unseen = {
             why for why, at in (("", self.blind_until), ("deleted", self.deleted_until)) if run.since < at
         }
@@ -263,6 +265,13 @@ class Evidence:
         if earliest:
             return [earliest, *map(Cause, possible - {earliest.why})]
         return [Cause(why) for why in possible or ["acked"] * may_be_acked]
+
+    def _is_uneventful(self) -> bool:
+        """Return whether nothing but the limits that the ledger enforces can have removed messages."""
+        rules = self.rules
+        has_evidence = self.purges or self._rollups or self.blind_until or self.deleted_until
+        has_rules = rules.retention != "limits" or rules.max_age or rules.allows_ttl or len(self._history) > 1
+        return not (has_evidence or has_rules or self.unenforced or self.unread)
 
     def _list_by_consumers(self, run: Run) -> tuple[list[Cause], bool]:
         """Return what `Retention.list_causes` does, or nothing for a stream with limits retention."""

@@ -41,6 +41,8 @@ def note_ack(ledger: StreamLedger, ack: Ack, at: float) -> None:
         consumer = ledger.evidence.retention.ensure(ack.consumer, at)
         first = consumer.acked_below.by + 1 if consumer.ack_policy == "all" else ack.seq
         why = "acked" if ack.verb == "ack" else "" if ack.reason in _SERVER_TERMS else "terminated"
+        if why == "terminated" and ack.seq not in consumer.acks:  # so it was still there
+            ledger.contents.update(ack.seq, ack.seq, is_doubtful=False)
         consumer.note_outcome(ack.seq, Cause(why, at))
         ledger.note_release(first, ack.seq, at)
 
