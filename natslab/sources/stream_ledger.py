@@ -124,13 +124,11 @@ class StreamLedger:
             may_leave = evidence.rules.retention != "limits" or run.ttl
             if may_leave and (is_gone or self.list_removed is None):
                 heapq.heappush(self._due, (0.0, run.first, run.last))
-            if self._apply_due(run.until) > run.until - RACE:
-                evidence.unenforced = run.last
-            if (
-                run.ttl is None
-                and not run.subject
-                and (is_gone or run.is_assumed or evidence.rules.is_mirror)
-            ):
+            is_racing = self._apply_due(run.until) > run.until - RACE
+            is_unseen = run.ttl is None and not run.subject
+            if is_racing or (run.count > 1 and evidence.rules.retention != "limits"):
+                evidence.unenforced = run.last  # it is unknown when consumers made room
+            if is_unseen and (is_gone or run.is_assumed or evidence.rules.is_mirror):
                 evidence.unenforced = run.last
             else:
                 self._enforce_limits(run.subject, Cause("", run.until, run.last))
