@@ -9,6 +9,7 @@ from dataclasses import replace
 from natslab._util.subjects import matches
 from natslab._util.text import join_names, pluralize
 from natslab.tape.event import COPYING_CONSUMERS, Deliver, Drop, Pub, Recv
+from natslab.tape.ledger.stream import Stream
 from natslab.tape.observations.observation import clip, format_seqs, merge_ranges
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
 from natslab.why.history import INTERNAL, Finding, History
@@ -28,7 +29,7 @@ class StreamFates:
 
     Attributes
     ----------
-    kept: the subject of each message that it still holds, by sequence.
+    kept: the subject of each message that it is known to hold still, by sequence.
     removed: the event that removed each of the others.
     consumers: those that exist, without the server's own.
     records: what the ledger has about each of them.
@@ -46,17 +47,16 @@ class StreamFates:
                 bisect.bisect_left(seqs, drop.seq) : bisect.bisect(seqs, max(drop.seq, drop.last))
             ]:
                 self.removed.setdefault(seq, drop)
-        self.kept = {
-            seq: event.subject
-            for seq, event in (self.stored if self.stream.exists else {}).items()
-            if seq <= self.stream.last and seq not in self.removed
-        }
         self.ledger, self.lives = history.context.ledger, history.lives.get(name, {})
+        record = self.ledger.streams.get(name) or Stream(name)
+        self.kept = {
+            seq: e.subject for seq, e in self.stored.items() if seq > record.doubted and record.holds(seq)
+        }
         existing = {key: each for key, each in self.stream.consumers.items() if each.exists}
         self.records = {
-            record.name: record
-            for record in self.ledger.of_stream(name)
-            if record.name in existing and not record.name.startswith(COPYING_CONSUMERS)
+            each.name: each
+            for each in self.ledger.of_stream(name)
+            if each.name in existing and not each.name.startswith(COPYING_CONSUMERS)
         }
         self.consumers = {key: existing[key] for key in self.records}
 

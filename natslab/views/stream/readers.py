@@ -14,7 +14,7 @@ class Hand(msgspec.Struct, omit_defaults=True, array_like=True):
     """A delivery of a message to a consumer's client, and its ack state."""
 
     client: str
-    state: str  # out | acked | nak | term | expired | exhausted | removed
+    state: str  # out | acked | nak | term | expired | exhausted | removed | settled (for an unknown reason)
     t: float  # when it was delivered, or its ack wait was restarted
     attempt: int = 1
     held: bool = False  # the lab holds it, so that a command can ack it
@@ -69,13 +69,13 @@ def build_reader(ledger: Ledger, consumer: Consumer) -> Reader:
         filters=consumer.filter_subjects,
         paused=consumer.paused,
         exact=consumer.report_n,
-        hands={seq: _to_hand(cell) for seq, cell in consumer.cells.items()},
+        hands={seq: _to_hand(cell, consumer.certain_state(cell)) for seq, cell in consumer.cells.items()},
         settled_to=consumer.settled_to,
     )
 
 
-def _to_hand(cell: Cell) -> Hand:
-    state, last = _HAND_STATES.get(cell.state, cell.state), cell.last
+def _to_hand(cell: Cell, state: str) -> Hand:
+    state, last = _HAND_STATES.get(state, state), cell.last
     if last is None:
         return Hand("", state, cell.t, cell.attempt)
     return Hand(last.client, state, last.since, cell.attempt, last.held)
