@@ -9,12 +9,11 @@ from typing import Any, Literal, TypeAlias
 from natslab._util.times import parse_duration
 from natslab.clients.reports import Connection, Connections, decode
 from natslab.servers.cluster.fleet import Fleet
-from natslab.tape.event import Snap
+from natslab.tape.event import MAX_LEAF_SUBJECTS, Snap
 from natslab.tape.tape import Tape
 
 # Seconds between Snaps that differ only in their counts: with and without a view open.
 LIVE_INTERVAL, IDLE_INTERVAL = 1.0, 5.0
-MAX_SUBJECTS = 100  # per leafnode connection
 
 ReportKind: TypeAlias = Literal["routez", "gatewayz", "leafz"]
 
@@ -80,7 +79,7 @@ class ServerLinkReports:
             # Subjects with these prefixes are internal to the servers.
             subjects = sorted({s for s in leaf.subscriptions_list if not s.startswith(("$", "_"))})
             link = self._summarize_link("leafnode", leaf.name, [leaf])
-            yield link | {"account": leaf.account, "subjects": subjects[:MAX_SUBJECTS]}
+            yield link | {"account": leaf.account, "subjects": subjects[:MAX_LEAF_SUBJECTS]}
 
     def _summarize_link(self, type: str, to: str, connections: list[Connection]) -> dict[str, Any]:
         """Return {to, type, summed counts, lowest rtt in seconds} for the connections to one server.

@@ -29,6 +29,9 @@ SKIPPED_WAIT = "skipped wait"
 #: The prefixes of the consumers through which the server feeds a source or a mirror.
 COPYING_CONSUMERS = ("JS_SRC_", "JS_MIRROR_")
 
+#: The Snap "leafz" lists so many subjects of a connection at most.
+MAX_LEAF_SUBJECTS = 100
+
 #: Few programs wait fewer seconds for a reply. The protocol does not show their timeouts.
 SHORTEST_TIMEOUT = 0.2
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from natslab._util.text import format_int, pluralize
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.tape.ledger.records import Ledger
 from natslab.tape.ledger.stream import Stream
 
@@ -21,6 +21,11 @@ class Count(NamedTuple):
     def format(self, noun: str = "") -> str:
         """Return the number as text, such as "3" or, with the noun "message", "at least 3 messages"."""
         return "at least " * (not self.is_exact) + (pluralize(self.n, noun) if noun else format_int(self.n))
+
+
+def list_some(names: list[str], limit: int) -> str:
+    """Return up to `limit` names as a list in words, which ends with the number of the others."""
+    return join_names([*names[:limit], *[f"{format_int(len(names) - limit)} more"] * (len(names) > limit)])
 
 
 class StreamLabels(msgspec.Struct, omit_defaults=True, dict=True):

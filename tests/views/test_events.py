@@ -199,6 +199,13 @@ def test_simultaneous_events_are_merged() -> None:
     assert mentions(snapshotted(story.lines[-1]), "n2")
 
 
+def test_links_are_counted_beyond_those_that_are_named() -> None:
+    story = Story()
+    for i in range(15):
+        story.link("hub", f"leaf-{chr(97 + i)}")
+    assert mentions(story.lines[-1], 15)
+
+
 def test_server_kill_is_listed_before_its_effects() -> None:
     story = killed()
     assert mentions(snapshotted(story.lines[7:]), "%natslab kill n2", "n2", 2, "n1", "n3")

@@ -9,7 +9,7 @@ from natslab.tape.event import ABSENT, SKIPPED, Ack, Store
 from natslab.views import stream
 from natslab.views.stream import labels
 from natslab.views.stream.jobs import count_waits
-from natslab.views.stream.plan import assign_shelves, choose_columns
+from natslab.views.stream.plan import Column, assign_shelves, choose_columns, count_per_bin
 from natslab.views.stream.summary import describe_other_subjects
 from tests.kit.wording import mentions
 from tests.views.test_stream import Story
@@ -77,6 +77,7 @@ def test_the_servers_count_of_subjects_labels_a_burst():
     story.store(9_000, subject="", count=9_000)
     story.store(9_001)
     assert orders.count_subject("orders.new") == (1, False)
+    assert count_per_bin(orders, Column("rest", 1, 9_001), {""}, 2) == [4_501, 4_499]
     story.report("ORDERS", 9_001, 1, 9_001, num_subjects=1)
     assert orders.count_subject("orders.new") == (9_001, True)
 

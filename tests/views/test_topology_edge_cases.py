@@ -3,10 +3,11 @@
 import pytest
 
 from natslab.drawing.shapes import path_points
-from natslab.tape.event import Leader, Quorum, Server, Snap, Store
+from natslab.tape.event import MAX_LEAF_SUBJECTS, Leader, Quorum, Server, Snap, Store
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import topology
 from natslab.views.topology.state import MAX_ACCOUNTS, MAX_CLIENTS, MAX_WIRES
+from natslab.views.topology.visible import count_subjects, subjects_to_hub
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
 from tests.views.replay import Replay
@@ -53,6 +54,14 @@ def test_link_keeps_subjects_and_direction_of_rates():
     for _ in range(2):
         story.tell(Snap(what="wire", data={"a": "n1", "b": "n2"}), after=0)
     assert story.state.wires["n1>n2"].rates(story.t) is None
+
+
+@pytest.mark.parametrize("count", [60, MAX_LEAF_SUBJECTS])
+def test_a_leafnodes_subjects_are_counted_as_far_as_they_are_reported(count):
+    story = Story().server("hub", "leaf").link("leaf", "hub", kind="leafnode")
+    links(story, "leaf", "leafz", "hub", type="leafnode", subjects=[f"s.{n}" for n in range(count)])
+    assert count_subjects(subjects_to_hub(story.state.wires["leaf>hub"])) == (count, count == 60)
+    assert mentions(topology.table(story.state).text(), count)
 
 
 def test_the_labs_own_accounts_are_hidden_and_state_is_bounded():

@@ -83,7 +83,7 @@ def _count_stop(state: State, account: str, subject: str) -> None:
 
     The row is created if needed, and the oldest is evicted above MAX_STOPS.
     """
-    stop = Stop(account, subject, stop_reason(state, account, subject))
+    stop = Stop(account, subject, stop_reason(state, account, subject), is_exact=len(state.stops) < MAX_STOPS)
     stop = state.stops[stop.key] = state.stops.pop(stop.key, stop)
     stop.count += 1
     state.newest = stop.key

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from natslab._util.text import format_int
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, label
@@ -11,7 +13,7 @@ from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
 from natslab.drawing.shapes import cross, translate_path
 from natslab.views._contract import blank_scene
 from natslab.views.accounts import summary
-from natslab.views.accounts.state import Import, State, Stop, select_rows
+from natslab.views.accounts.state import Import, State, Stop, VisibleRows, select_rows
 
 TITLE = "Accounts"
 SOURCES = "from the server's message traces"
@@ -55,7 +57,7 @@ def draw(state: State) -> Scene:
     for key, note in summary.build_footnotes(state).items():
         scene.marks.append(label(key, 24, y - 8, note, "t12 ink3"))
         y += 22
-    scene.height, scene.legend = max(scene.height, y - 18), _build_legend(visible.rows)
+    scene.height, scene.legend = max(scene.height, y - 18), _build_legend(visible)
     return scene
 
 
@@ -139,7 +141,9 @@ def _draw_stop(pen: Pen, plan: Plan, stop: Stop, side: Side) -> None:
     _draw_line(pen, side, plan.wall + 23 * side.away, stop.count)
     if stop.count:
         pen.path("cross", cross(plan.wall + 13 * side.away, 0, 4.5), "edge dead round", 2)
-        _draw_caption(pen, plan, side, f"{format_int(stop.count)} stayed", "t12 ink2 num")
+        _draw_caption(
+            pen, plan, side, f"{'≥' * (not stop.is_exact)}{format_int(stop.count)} stayed", "t12 ink2 num"
+        )
 
 
 def _draw_line(pen: Pen, source: Side, end_x: float, count: int) -> None:
@@ -154,8 +158,12 @@ def _draw_caption(pen: Pen, plan: Plan, side: Side, text: str, classes: str) -> 
     pen.label(f"caption{side.away}", x, y, text, classes + " end" * (side.away < 0))
 
 
-def _build_legend(rows: list[Import | Stop]) -> list[Legend]:
-    """Return legend entries that count stream imports, service imports and stopped messages, if nonzero."""
+def _build_legend(visible: VisibleRows) -> list[Legend]:
+    """Return legend entries that count stream imports, service imports and stopped messages, if nonzero.
+
+    If some rows are omitted, they have no counts, which would read as totals.
+    """
+    rows = visible.rows
     kinds = [row.kind for row in rows if isinstance(row, Import)]
     entries = [
         Legend(ICON_CLASSES, "triangle", "stream import", kinds.count("stream")),
@@ -167,4 +175,4 @@ def _build_legend(rows: list[Import | Stop]) -> list[Legend]:
             sum(row.count for row in rows if isinstance(row, Stop)),
         ),
     ]
-    return [entry for entry in entries if entry.count]
+    return [replace(entry, count=None) if visible.more else entry for entry in entries if entry.count]

@@ -37,6 +37,7 @@ class Stop(msgspec.Struct):
     subject: str
     why: str
     count: int = 0
+    is_exact: bool = True  # False if an earlier count of it may have been forgotten
 
     @property
     def key(self) -> str:

@@ -6,6 +6,7 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._counts import Count
 from natslab.views._faults import is_fault
 from natslab.views.accounts.fold import stop_reason
 from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, select_rows
@@ -45,6 +46,10 @@ def describe(state: State) -> tuple[str, str]:
     if newest is None:
         if any(isinstance(row, Import) for row in rows):
             return "Messages can cross between accounts only through these imports.", describe_staleness(
+                state
+            )
+        if state.imports:
+            return "No import involves these accounts, so no messages cross in or out.", describe_staleness(
                 state
             )
         return "No account has any imports, so no messages can cross between accounts.", describe_staleness(
@@ -102,7 +107,15 @@ def table(state: State) -> Table:
     result = Table(["from", "subject", "boundary", "to", "as", "crossed", "stayed"], [], [])
     for row in select_rows(state).rows:
         if isinstance(row, Stop):
-            cells = [row.account, row.subject, format_reason(state, row), "", "", "0", format_int(row.count)]
+            cells = [
+                row.account,
+                row.subject,
+                format_reason(state, row),
+                "",
+                "",
+                "0",
+                Count(row.count, row.is_exact).format(),
+            ]
         else:
             source, target = flow_direction(row)
             sent, received = (row.subject, row.local) if row.kind == "stream" else (row.local, row.subject)

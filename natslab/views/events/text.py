@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import short_name
-from natslab.views.events.state import Entry
+from natslab.views.events.state import MAX_ITEMS, Entry
 
 Run = tuple[str, str]
 NAME = "w6"  # the style class of names in a line
@@ -109,7 +109,8 @@ def _wire_runs(entry: Entry) -> list[Run]:
         if single:
             return [(f"the {kind} ", ""), _names_run(entry, _format_link), (f" {phrase}", "")]
         phrase = "were established" if entry.verb == "connected" else "were lost"
-        return [(f"{pluralize(len(entry.items), kind)} {phrase}: ", ""), _names_run(entry, _format_link, 6)]
+        count = len(entry.items) if len(entry.items) < MAX_ITEMS else entry.count
+        return [(f"{pluralize(count, kind)} {phrase}: ", ""), _names_run(entry, _format_link, 6)]
     phrase = {
         "cut": f"{_was_or_were(entry)} cut",
         "held": f"{_is_or_are(entry)} held",

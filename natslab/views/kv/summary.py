@@ -233,8 +233,8 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
             yield "A purge would also remove the older values."
         elif entry.op == "purge":
             yield "Only the purge marker remains."
-    if bucket.unseen_to:
-        yield "Some revisions were not observed individually."
+    if bucket.unseen_to and key is not None and key.entries and bucket.is_current(key):
+        yield "Some earlier revisions were not observed individually."
     active, hidden = visible_watchers(state, bucket)
     active = [w for w in (*active, *hidden) if w.gone == math.inf]
     if len(active) == 1:

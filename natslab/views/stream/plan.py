@@ -199,9 +199,14 @@ def count_per_bin(stream: Stream, column: Column, subjects: set[str], bins: int)
     """
     counts = [0.0] * bins
     span = column.last - column.first + 1
-    if subjects.issuperset(stream.subjects):
+    if "" in subjects or subjects.issuperset(stream.subjects):  # all that the other subjects do not have
         edges = [column.first + math.ceil(span * i / bins) for i in range(bins + 1)]
-        return [stream.record.within(a, b - 1) for a, b in pairwise(edges)]
+        others = stream.subjects.keys() - subjects
+        taken = count_per_bin(stream, column, others, bins) if others else [0] * bins
+        return [
+            max(0, stream.record.within(a, b - 1) - n)
+            for (a, b), n in zip(pairwise(edges), taken, strict=True)
+        ]
     seqs = list(stream.slots)
     for seq in seqs[bisect.bisect_left(seqs, column.first) : bisect.bisect_right(seqs, column.last)]:
         if stream.slots[seq].subject in subjects:

@@ -13,6 +13,7 @@ from natslab.views._contract import (
     describe_staleness,
     stream_add_command,
 )
+from natslab.views._counts import list_some
 from natslab.views.stream.jobs import describe_jobs
 from natslab.views.stream.readers import Reader
 from natslab.views.stream.reasons import LONG_REASONS, TABLE_REASONS
@@ -132,7 +133,7 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
     """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
     name, n, total = display_name(stream), stream.messages, stream.came
     if not total:
-        kept = _list_some(stream.limits.subjects, 3, 24) if stream.limits.subjects else ""
+        kept = list_some([short_name(subject, 24) for subject in stream.limits.subjects], 3)
         return f"{name} is empty. It stores messages published to {kept}." if kept else f"{name} is empty."
     if n and stream.limits.discard == "new" and stream.full:
         return _describe_full(stream)
@@ -179,12 +180,6 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
         f"{start}: {pluralize(total - n, 'was', 'were')} "
         f"removed{' for several reasons' if len(gone) > 1 else ''}.",
     )
-
-
-def _list_some(names: list[str], limit: int, max_length: int = 18) -> str:
-    """Return up to `limit` names as a list, followed by the number of the others."""
-    others = [f"{format_int(len(names) - limit)} more"] if len(names) > limit else []
-    return join_names([*(short_name(name, max_length) for name in names[:limit]), *others])
 
 
 def _format_all(n: int) -> str:
@@ -305,7 +300,8 @@ def _origin_notes(stream: Stream) -> Iterator[str]:
     if stream.limits.mirror:
         yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
-        yield (f"{display_name(stream)} sources messages from {_list_some(stream.limits.sources, 4)}.")
+        origins = list_some([short_name(s) for s in stream.limits.sources], 4)
+        yield f"{display_name(stream)} sources messages from {origins}."
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:

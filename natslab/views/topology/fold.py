@@ -36,7 +36,6 @@ META = "_meta_"
 LINK_TYPES = {"routez": "route", "gatewayz": "gateway", "leafz": "leafnode"}
 #: Prefixes of the internal subjects that every leafnode subscribes to.
 INTERNAL_PREFIXES = ("$", "_INBOX", "_NATSLAB", "_GR_", "_R_")
-MAX_SUBJECTS = 40
 
 
 def fold(state: State, event: Event) -> None:
@@ -325,9 +324,7 @@ def _apply_link_report(state: State, event: Snap) -> None:
             _add_sample(wire, server, Sample(event.t, ab, ba))
         if kind == "leafnode":
             subjects = {str(s) for link in links for s in link.get("subjects") or []}
-            wire.subjects[server] = sorted(s for s in subjects if not s.startswith(INTERNAL_PREFIXES))[
-                :MAX_SUBJECTS
-            ]
+            wire.subjects[server] = sorted(s for s in subjects if not s.startswith(INTERNAL_PREFIXES))
             wire.account = str(links[0].get("account") or wire.account)
     state.reports.setdefault(server, {})[event.what] = sorted(by_peer, key=natural_key)
     for wire in state.wires.values():

@@ -11,7 +11,14 @@ from natslab.views._contract import describe_outage
 from natslab.views.topology.labels import format_names, server_versions
 from natslab.views.topology.sides import Group, links_between, partitions_of
 from natslab.views.topology.state import Meta, Node, State, Wire, leader_of
-from natslab.views.topology.visible import Seen, build_topology, count_stored_since, hub_of, subjects_to_hub
+from natslab.views.topology.visible import (
+    Seen,
+    build_topology,
+    count_stored_since,
+    count_subjects,
+    hub_of,
+    subjects_to_hub,
+)
 from natslab.views.topology.voters import count_reachable, find_voters
 
 LINE_WIDTH = 852.0  # px
@@ -276,7 +283,8 @@ def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             names = join_names([short_name(subject, 24) for subject in lost])
             detail = f": {names} no longer {'reaches' if len(lost) == 1 else 'reach'} {hub_name}"
         elif lost:
-            detail = f": {len(lost)} subjects, such as {short_name(lost[0], 20)}, no longer reach {hub_name}"
+            count = count_subjects(lost).format("subject")
+            detail = f": {count}, such as {short_name(lost[0], 20)}, no longer reach {hub_name}"
         text = f"{leaf_name} is cut off from {hub_name}{detail}."
         if blocked_state(blocked) == "held":
             text = f"{leaf_name} cannot reach {hub_name} because the link is held."

@@ -16,6 +16,7 @@ from natslab.views.topology.visible import (
     account_names,
     build_topology,
     count_stored_since,
+    count_subjects,
     gateway_bundles,
     single_links,
     subjects_to_hub,
@@ -99,7 +100,7 @@ def _link_notes(state: State, wire: Wire) -> Iterator[str]:
     """Yield the notes for a link's row: subjects sent to the hub, stored messages, why it is down."""
     subjects = subjects_to_hub(wire)
     if subjects:
-        prefix = f"{len(subjects)} subjects such as " if len(subjects) > 4 else ""
+        prefix = f"{count_subjects(subjects).format('subject')} such as " if len(subjects) > 4 else ""
         yield f"{prefix}{join_names(subjects[:4])} to {wire.b}"
     if 2 < len(subjects) < 5:
         yield pluralize(len(subjects), "subject")

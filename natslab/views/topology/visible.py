@@ -6,6 +6,8 @@ import msgspec
 
 from natslab._util.text import natural_key
 from natslab.drawing.text import sanitize_text
+from natslab.tape.event import MAX_LEAF_SUBJECTS
+from natslab.views._counts import Count
 from natslab.views.topology.plan import Plan, plan_topology
 from natslab.views.topology.sides import Group, filter_topology, group_nodes, links_between
 from natslab.views.topology.state import INTERNAL_ACCOUNTS, Client, Node, State, Wire, leader_of
@@ -95,6 +97,11 @@ def total_rates(topo: Seen, *wires: Wire) -> tuple[float, float] | None:
 def subjects_to_hub(wire: Wire) -> list[str]:
     """Return the subjects on a leafnode link that the hub subscribes to, sanitised for display."""
     return [sanitize_text(s) for s in wire.subjects.get(wire.a, [])]
+
+
+def count_subjects(subjects: list[str], shown: int = 0) -> Count:
+    """Return the number of a leafnode link's subjects in one direction, apart from those `shown`."""
+    return Count(len(subjects) - shown, len(subjects) < MAX_LEAF_SUBJECTS)
 
 
 def subjects_to_leaf(wire: Wire) -> list[str]:

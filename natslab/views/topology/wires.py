@@ -16,6 +16,7 @@ from natslab.views.topology.state import Wire
 from natslab.views.topology.visible import (
     Seen,
     count_stored_since,
+    count_subjects,
     single_links,
     subjects_to_hub,
     subjects_to_leaf,
@@ -207,7 +208,8 @@ def _wrap_subjects(
     while rest and len(lines) < max_lines:
         for take in range(len(rest), 0, -1):
             omitted = len(rest) - take if len(lines) == max_lines - 1 else 0
-            text, tail = ", ".join(rest[:take]), f" +{omitted} {arrow}" if omitted else f" {arrow}"
+            more = f" +{omitted}" if count_subjects(subjects).is_exact else " +more"
+            text, tail = ", ".join(rest[:take]), f"{more * bool(omitted)} {arrow}"
             if take == 1 or text_width(text, "t11 mono") + text_width(tail, "t11") <= max_width:
                 lines.append((fit(text, max_width - text_width(tail, "t11"), "t11 mono"), tail))
                 rest = rest[take:]
@@ -244,10 +246,9 @@ def _format_tooltip(wire: Wire, rates: Rates) -> str:
             f" It carries {pluralize(round(rates[0]), 'message')} per second from {a} and "
             f"{format_int(round(rates[1]))} in the other direction, including server traffic."
         )
-    if subjects_to_hub(wire):
-        text += f" {b} has interest in {join_names(subjects_to_hub(wire)[:6])}."
-    if subjects_to_leaf(wire):
-        text += f" {a} has interest in {join_names(subjects_to_leaf(wire)[:6])}."
+    for server, subjects in ((b, subjects_to_hub(wire)), (a, subjects_to_leaf(wire))):
+        rest = [f"{count_subjects(subjects, 6).format()} more"] * (len(subjects) > 6)
+        text += f" {server} has interest in {join_names([*subjects[:6], *rest])}." * bool(subjects)
     if wire.why:
         text += f" {sanitize_text(wire.why)}."
     return text
