@@ -36,6 +36,10 @@ READ_BATCH = 2_000  # events read from the tape at once
 KEYFRAME_INTERVAL = 0.008  # initial seconds of folding between two keyframes
 KEYFRAME_RATIO = 6  # a keyframe should save this many times the time that it takes to make
 MAX_INTERVAL = 2 * KEYFRAME_INTERVAL  # seconds; the cap on the interval that KEYFRAME_RATIO asks for
+SPARSE_RATIO, SPARSE_CAP = (
+    30,
+    50,
+)  # when nothing is drawn, the ratio, and the cap as a multiple of MAX_INTERVAL
 MAX_KEYFRAME_BYTES = 24_000_000  # above this, every other keyframe is dropped and the interval doubles
 STOP_WINDOW = 100  # events between two searches for the end of a step
 STEP_TIMEOUT = 0.1  # seconds that a step may block the loop in search of a visible change
@@ -120,8 +124,9 @@ class Player(Reader):
             self._keyframes: dict[int, bytes | Spilled] = {0: self._encode(self._state)}
             self._size = len(self._keyframes[0])  # bytes of all keyframes
             self._compressed: set[int] = set()
-            self._interval = self._due = KEYFRAME_INTERVAL
-            self._spent = 0.0  # seconds of folding since the last keyframe
+            self._interval = KEYFRAME_INTERVAL
+            self._cost = 0.0  # processor seconds that the latest keyframe took to make
+            self._spent = 0.0  # processor seconds of folding since the last keyframe
 
     def verify(self) -> None:
         """Raise PluginError if this is an added view that fails at the newest event.
@@ -141,7 +146,7 @@ class Player(Reader):
         """Return a copy of the view's state at a Position, after the tape's event `n`, or at its end."""
         with self._lock:
             position = None if n is None else self.tape.order.locate(n)
-            state = self._decode(self._encode(self._seek(position)))
+            state = self._decode(self._encode(self._seek(position, is_sparse=True)))
             return self.view.unwrap(state) if self._is_added else state
 
     def scene(
@@ -205,7 +210,7 @@ class Player(Reader):
     def describe(self, n: int | None = None) -> tuple[str, str]:
         """Return the view's headline and note right after event `n` (by default the newest)."""
         with self._lock:
-            state = self._seek(n)
+            state = self._seek(n, is_sparse=True)
             summary: tuple[str, str] = self.view.describe(state)
             if sentences := self._find_sentences(state, n):
                 return sentences[0], " ".join(filter(None, (*sentences[1:], *summary)))
@@ -231,15 +236,17 @@ class Player(Reader):
 
     def table(self, n: int | None = None, *, selection: str = "", width: int = WIDTH) -> views.Table:
         """Return the view's table right after event `n`, with the rows that a scene of this `width` shows."""
-        with self._displayed_state(n, None, "live", selection, width) as state:
-            table: views.Table = self.view.table(state)
-            return table
+        with self._lock:
+            self._seek(n, is_sparse=True)
+            with self._displayed_state(n, None, "live", selection, width) as state:
+                table: views.Table = self.view.table(state)
+                return table
 
     def dot(self, n: int | None = None) -> str | None:
         """Return the view as a DOT graph right after event `n`; None if the view has no graph."""
         with self._lock:
             draw = getattr(self.view, "dot", None)
-            return None if draw is None else str(draw(self._seek(n)))
+            return None if draw is None else str(draw(self._seek(n, is_sparse=True)))
 
     def next_stop(self, n: int, by: int, far: bool = False) -> int:
         """Return the event number at which a step from `n` ends: forward, or back if `by` is negative.
@@ -369,11 +376,12 @@ class Player(Reader):
                 self._seek(position)
             yield
 
-    def _seek(self, n: int | None) -> ViewState:
+    def _seek(self, n: int | None, *, is_sparse: bool = False) -> ViewState:
         """Move the player to event `n` (None: the newest) and return its own state, not a copy.
 
         `n` is clamped to the tape, and extended over the events that happened together with it. On the way it
-        may load, save and drop keyframes.
+        may load, save and drop keyframes. A caller that only reads data passes `is_sparse` to save few of
+        them; a later seek into that part of the tape adds the rest.
         """
         order, head = self.tape.order, self.tape.head
         while True:
@@ -384,12 +392,12 @@ class Player(Reader):
                 target = order.find_step_end(last if n is None else max(0, min(int(n), last)))
                 self._rewind(target)
                 end = min(target, self._n + READ_BATCH)
-                started = time.perf_counter()
+                started = time.thread_time()
                 events = order.read(self._n, end) if self._n < end else []
-            reading = (time.perf_counter() - started) * FOLD_BATCH / max(FOLD_BATCH, len(events))
+            reading = (time.thread_time() - started) * FOLD_BATCH / max(FOLD_BATCH, len(events))
             for i in range(0, len(events), FOLD_BATCH):
                 self._spent += reading  # for a view that ignores most events, this is most of a jump's cost
-                self._fold(events[i : i + FOLD_BATCH])
+                self._fold(events[i : i + FOLD_BATCH], is_sparse)
             self._n = end
             if end == target:
                 return self._state
@@ -428,15 +436,15 @@ class Player(Reader):
                 gc.enable()
         self._n, self._spent = n, 0.0
 
-    def _fold(self, events: list[Event]) -> None:
+    def _fold(self, events: list[Event], is_sparse: bool) -> None:
         """Apply `events`, which must not be empty, to the state, and move the position to the last one.
 
-        After enough folding time it saves a keyframe, if this is beyond the last one.
+        After enough folding time since the preceding keyframe, it saves another.
         """
         fold, state = self.view.fold, self._state
         if self._n < self._cut and not self._is_added and hasattr(state, "is_partial"):
             state.is_partial = True
-        started = time.perf_counter()
+        started = time.thread_time()
         story, pictures = state.observed, [0, *self.tape.pictures] if state.observed else []
         for event in events:
             fold(state, event)
@@ -444,22 +452,27 @@ class Player(Reader):
                 for observation in observe(story.context, event, state.ledger):
                     if observation.kind == "actor" or self.view.concerns(state, observation):
                         story.add(observation, pictures[max(0, bisect.bisect_left(pictures, event.n) - 1)])
-        self._n = events[-1].n
-        self._spent += time.perf_counter() - started
-        if self._spent >= self._due:
-            if self._n > self._positions[-1]:
-                self._save_keyframe()
+        before, self._n = self._n, events[-1].n
+        self._spent += time.thread_time() - started
+        ratio, cap = (
+            (SPARSE_RATIO, SPARSE_CAP * MAX_INTERVAL) if is_sparse else (KEYFRAME_RATIO, MAX_INTERVAL)
+        )
+        due = max(self._interval, min(ratio * self._cost, cap))
+        if self._positions[bisect.bisect_right(self._positions, self._n) - 1] > before:
+            self._spent = 0.0  # it has just passed one
+        elif self._spent >= (due if self._n > self._positions[-1] else 2 * due) and self._n >= self.tape.cut:
+            self._save_keyframe()
             self._spent = 0.0
 
     def _save_keyframe(self) -> None:
         """Save the current state as a keyframe; compress or thin out older ones to limit memory.
 
-        It also sets the folding time after which the next one is due.
+        It also measures its own cost, which decides when the next one is due.
         """
-        started = time.perf_counter()
+        started = time.thread_time()
         data = self._encode(self._state)
-        took = time.perf_counter() - started
-        self._positions.append(self._n)
+        self._cost = time.thread_time() - started
+        bisect.insort(self._positions, self._n)
         self._set_keyframe(self._n, data)
         if self._size > COMPRESS_ABOVE:
             uncompressed = (n for n in self._positions if n not in self._compressed)
@@ -469,7 +482,6 @@ class Player(Reader):
         if self._size > MAX_KEYFRAME_BYTES:
             self._interval *= 2
             self._drop_keyframes(self._positions[1::2])
-        self._due = max(self._interval, min(KEYFRAME_RATIO * took, MAX_INTERVAL))
 
     def _set_keyframe(self, n: int, data: bytes) -> None:
         """Store the keyframe at event `n`, and update the total size."""

@@ -114,6 +114,22 @@ def test_keyframes_leave_the_memory_and_outlive_their_player(has_disk, monkeypat
     assert {n: player.encode_state(n) for n in reversed(states)} == states
 
 
+def test_seeking_back_adds_the_keyframes_that_a_table_has_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(player_module, "KEYFRAME_INTERVAL", 1e9)
+    monkeypatch.setattr(player_module, "MAX_INTERVAL", 0.0)
+    tape = Tape()
+    for event in life(6, 300):
+        tape.append(event)
+    player = Player(tape, "queue")
+    player.table(tape.head - 1)
+    player._interval = 0.0
+    player.table()
+    assert player.keyframes == [0, tape.head]
+    player.scene(middle := tape.head // 2)
+    assert player.keyframes == sorted(player.keyframes) and player.keyframes[1] < middle
+    assert player.encode_state(middle - 1) == Player(tape, "queue").encode_state(middle - 1)
+
+
 def test_seeking_folds_from_the_nearest_keyframe(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(player_module, "KEYFRAME_INTERVAL", 0.0)
     monkeypatch.setattr(player_module, "MAX_INTERVAL", 0.0)
