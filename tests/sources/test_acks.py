@@ -12,13 +12,14 @@ import pytest
 from nats.js.api import ConsumerConfig, StorageType
 
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.servers.cluster.configuring import configure
 from natslab.sources.ack_body import parse_ack_body
 from natslab.sources.ack_subject import parse
 from natslab.sources.consumer_file import ConsumerState, decode
 from natslab.sources.tracked_consumer import TrackedConsumer
 from natslab.tape.event import Ack, Deliver, Snap, Store
-from tests.kit.waiting import TIMEOUT, until
+from tests.kit.waiting import TIMEOUT, until, wait_until
 from tests.kit.watching import Watched, watching
 
 BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY], ids=["file", "memory"])
@@ -484,3 +485,29 @@ def test_raw_pull_to_a_wildcard_inbox_names_its_client(pattern: str) -> None:
             assert [e.client for e in w.tape.between(0, w.tape.head) if isinstance(e, Deliver)] == ["puller"]
 
     run(go())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("storage", ["file", "memory"])
+def test_the_terms_and_acks_of_a_fast_consumer_are_counted(lab: Lab, storage: str) -> None:
+    lab.run(f"stream add JOBS --subjects jobs --storage {storage} --defaults")
+    lab.run("consumer add JOBS crew --pull --wait 1h --defaults")
+    lab.settle()
+    lab.run("pub jobs x --count 1000 -J")
+
+    async def work() -> None:
+        client = await lab.client("worker")
+        jobs = await client.jetstream(timeout=30).pull_subscribe_bind("crew", "JOBS")
+        messages: list[Any] = []
+        while len(messages) < 1000:
+            messages += await jobs.fetch(1000 - len(messages), timeout=30)
+        for i, message in enumerate(messages):
+            await (message.ack() if i % 10 else message.term())
+        await client.flush(30)
+
+    def count() -> tuple[int, int, int]:
+        totals = lab.view("acks").state.totals("JOBS", "crew")
+        return totals.acked, totals.terminated, lab.view("deadletters").state.total
+
+    run(work())
+    wait_until(lambda: count() == (900, 100, 100), pause=0.2, explain=count)

@@ -5,10 +5,12 @@ from collections import Counter
 
 import pytest
 
+from natslab.playback.player import Player
 from natslab.sources.announcements import Announcements
 from natslab.tape.event import Server, Snap
 from natslab.tape.ledger.outcomes import count_outcomes
 from natslab.tape.ledger.records import MAX_CLIENTS
+from natslab.tape.observations.story import merge_similar
 from natslab.views import acks, flow, queue
 from tests.tape.test_ledger import Story
 
@@ -72,6 +74,23 @@ def test_acks_of_a_fast_consumer_are_what_its_terms_leave():
     assert story.letters == [5, 8_000]
 
 
+def test_the_story_gives_no_total_of_what_a_fast_consumer_was_seen_to_do():
+    story = Story(9_000)
+    story.deliver(*range(1, 21))
+    story.answer("term", *range(1, 21, 2))
+    story.file(20, 20, singly=False)
+    announce(story, 100)
+    assert "at least" in story.read_tape(lambda tape: Player(tape, "acks").describe()[0])
+
+
+def test_repeated_redeliveries_are_not_counted_as_messages():
+    story = Story(999)
+    for _ in range(3):
+        story.deliver(*range(1, 999, 2))
+    (again,) = (each for each in merge_similar(story.observations) if each.kind == "redelivered")
+    assert "up to 998 messages" in again.sentence
+
+
 @pytest.mark.parametrize(("may_redeliver", "expected"), [(False, (70, 0, True)), (True, (0, 70, False))])
 def test_unseen_deliveries_through_a_filter_may_be_redeliveries(may_redeliver, expected):
     story = Story(100, filter_subject="a")
@@ -123,6 +142,21 @@ def test_pending_acks_of_an_unobserved_client_in_memory_are_the_servers():
     assert story.totals.ack_pending == 6_999
     story.report(0, 8_000, 6_999)
     assert (story.totals.ack_pending, story.totals.acked) == (6_999, 1_001)
+
+
+def test_the_backlog_is_the_servers_if_it_is_unknown_which_messages_have_left():
+    story = Story(9, stream={"storage": "memory"})
+    story.stream(9, deleted=4, storage="memory")
+    story.report(3, 3, num_pending=3)
+    assert story.totals.stored == 3
+
+
+def test_the_simple_picture_begins_at_the_streams_first_sequence():
+    story = Story(0, stream={"first_seq": 100})
+    story.stream(101, first=100, first_seq=100)
+    story.state.detail = False
+    keys = [mark.key for mark in acks.draw(story.state).marks if mark.key.startswith("col/")]
+    assert keys == ["col/ORDERS/100", "col/ORDERS/101"]
 
 
 def test_more_clients_than_are_listed():

@@ -385,11 +385,13 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
             return None
         stream = self.streams[consumer.stream]
         start = max(consumer.delivered + 1, consumer.passed + 1, consumer.first, stream.first)
-        total = stream.within(start, stream.last)
+        total = min(stream.within(start, stream.last), stream.messages)
+        if total and stream.unlocated and start > stream.first:
+            return None  # the messages that are missing may lie on either side
         if not consumer.filters or not total:
             return total
         known = Counter(subject for s, subject in stream.subjects.items() if s >= start and stream.holds(s))
-        if known.total() < total:
+        if known.total() != total:
             return None
         return sum(count for subject, count in known.items() if consumer.wants(subject))
 

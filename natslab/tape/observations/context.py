@@ -35,6 +35,7 @@ class Consumer(Asset, omit_defaults=True):
     served: dict[str, float] = {}  # client -> tape seconds of its latest delivery
     paused: bool = False
     pinned: str | None = None  # "" until a delivery shows which client it is
+    is_fast: bool = False  # not every delivery and ack has an event
     is_limited: bool = False  # it has reached max_ack_pending since it last caught up
     is_unattended: bool = False  # its backlog was reported as such since its latest delivery
     created_after: int = 0  # the stream's newest sequence at its creation

@@ -22,12 +22,14 @@ from natslab.tape.observations.observation import (
 )
 from natslab.tape.observations.settings import format_setting
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE
+from natslab.tape.reports import StateFile, decode_report
 
 MAX_AWAITED = 32  # open requests
 MAX_NAK_PAYLOAD = 20  # characters; naks repeat
 
 #: How a consumer's life began -> the reason why it repeats what was acked before
 _NEW_LIVES = {"created": "new consumer", "recreated": "new consumer", "reset": "reset"}
+_SINGLE_KINDS = "redelivered,acked,nak,terminated,in progress,ack wait expired"
 _ABSENCES = {"killed": "been killed", "exited": "exited", "closed": "disconnected"}
 
 
@@ -238,6 +240,24 @@ def _classify_ack(
         observation.reason = observation.reason or "ack all"
 
 
+def on_state_file(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe that a consumer has become too fast for its earlier observations to be totals."""
+    if isinstance(report := decode_report(event), StateFile):
+        stream = context.streams.get(report.stream)
+        consumer = stream.consumers.get(report.consumer) if stream else None
+        if consumer and consumer.is_fast == report.singly:
+            consumer.is_fast = not report.singly
+            yield Observation("actor", report.stream, report.consumer, detail=_SINGLE_KINDS, is_sampled=True)
+
+
+def on_announcements(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe the terms of a consumer that is too fast for an event per attempt."""
+    if terms := [entry for entry in context.ledger.entries if entry.kind == "term"]:
+        names, seqs = (terms[0].stream, terms[0].consumer), [(entry.seq, entry.seq) for entry in terms]
+        yield Observation("terminated", *names, seqs=merge_ranges(seqs), count=len(terms), reason="final")
+        yield Observation("actor", *names, detail="terminated", is_sampled=True)
+
+
 def observe_backlogs(context: Context, stream: str, absences: tuple[str, ...]) -> Iterator[Observation]:
     """Observe, once each, a stream's durable consumers with a backlog whose clients have these absences."""
     for name, consumer in context.streams[stream].consumers.items():
@@ -342,6 +362,8 @@ HANDLERS: Handlers = {
     Pub: on_request,
     End: on_request,
     Conn: on_connection,
+    "pending": on_state_file,
+    "announced": on_announcements,
     "program": on_program,
     "empty fetch": on_empty_fetch,
     "reply ignored": on_ignored_reply,

@@ -177,12 +177,23 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
             "evidence": self.evidence,
         }
 
+    def _format_amount(self) -> str:
+        """Return the number of messages, such as "at least 40 messages"; "" if there are none."""
+        distinct = sum(b - a + 1 for a, b in self.seqs)
+        # Their `count` includes every time that it has happened to the same message.
+        may_repeat = self.kind in ("nak", "ack wait expired", "in progress") or self.attempt > 2
+        if self.is_sampled and self.kind != "empty fetch":
+            is_known = distinct or not may_repeat
+            return f"at least {pluralize(distinct or self.count, 'message')}" if is_known else "many messages"
+        bound = "up to " if may_repeat and self.count > 1 and not distinct else ""
+        return bound + pluralize(self.count, "message") if self.count else ""
+
     def _name_messages(self) -> dict[str, str]:
         """Return the fields about the messages."""
         noun = "revision" if self.stream.startswith("KV_") else "message"
         is_one = (sum(b - a + 1 for a, b in self.seqs) or self.count) == 1
-        amount = pluralize(self.count, "message") if self.count else ""
-        messages, payloads = format_seqs(self.seqs, noun), self._quote_payloads()
+        amount, payloads = self._format_amount(), self._quote_payloads()
+        messages = "" if self.is_sampled else format_seqs(self.seqs, noun)
         subjects = tuple(s.split(".", 2)[-1] if s.startswith("$KV.") else s for s in self.subjects)
         listed = _list_names(subjects) if all(subjects) and len(subjects) <= MAX_LISTED else ""
         if self.kind == "stored" and all(subjects) and len(set(subjects)) == len(subjects) > MAX_LISTED:

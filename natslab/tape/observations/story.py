@@ -89,8 +89,16 @@ class Story(msgspec.Struct, omit_defaults=True):
 
 
 def apply_actor(observations: list[Observation], report: Observation) -> None:
-    """Correct recent observations with an "actor": the client of a PubAck, a receipt or an audit."""
+    """Correct recent observations with an "actor": the client of a PubAck, a receipt or an audit.
+
+    A sampled one instead marks those of its kinds as incomplete, because not all such events are recorded.
+    """
     kinds, recent = report.detail.split(","), observations[: -MAX_LOOKBACK - 1 : -1]
+    if report.is_sampled:
+        for each in observations:
+            if each.kind in kinds and (each.stream, each.consumer) == (report.stream, report.consumer):
+                each.is_sampled = True
+        return
     for each in recent if "created" in kinds else ():
         if _is_probe(each, report):
             each.significance = DETAIL

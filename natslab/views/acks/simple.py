@@ -7,6 +7,7 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, RECENTLY, WIDTH, Flight, Group, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.tape.event import ABSENT, SKIPPED
 from natslab.tape.ledger.records import Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.tape.observations.observation import is_user
@@ -107,6 +108,14 @@ def _describe_consumer(state: State, consumer: Consumer, *, named: bool) -> tupl
     return f"{name} is waiting for the {acks} of {pluralize(consumer.pending, 'delivered message')}.", note
 
 
+def _describe_presence(stream: Stream, seq: int) -> str:
+    """Return the verb for whether a sequence is in a stream, such as "is no longer"."""
+    if stream.holds(seq):
+        return "may still be" if stream.unlocated else "is stored"
+    may_be_unused = stream.is_mirror or stream.drops.get(SKIPPED) or stream.drops.get(ABSENT)
+    return "is not" if may_be_unused else "is no longer"
+
+
 def _format_timer(seconds: float) -> str:
     """Return a remaining time in at most four characters, such as "1.5s" or "30m"."""
     if seconds >= 99 * 3600:
@@ -131,7 +140,7 @@ class _Canvas:
             start = min(
                 [*waiting, *analysis.blocking_seqs(focus)], default=max(focus.delivered + 1, stream.first)
             )
-        start = max(1, min(start - size // 3, self.last - size + 1))
+        start = max(stream.start, min(start - size // 3, self.last - size + 1))
         self.seqs = range(start, min(start + size, self.last + 1))
         self.pitch = (self.right - LEFT) / max(len(self.seqs), min(size, (self.right - LEFT) / MAX_PITCH))
         self.box = min(int(self.pitch) - 6, 48 if len(consumers) < 2 else 32)
@@ -187,13 +196,14 @@ class _Canvas:
         )
         count = pluralize(stream.messages, "message")
         visible = stream.within(self.seqs.start, self.seqs.stop - 1)
-        text = f"showing {visible} of {count}" if visible < stream.messages else f"{count} stored"
+        is_partial = visible < stream.messages and not stream.unlocated
+        text = f"showing {visible} of {count}" if is_partial else f"{count} stored"
         heading.label("count", self.right, self.top, text, "t12 ink2 end", max_width=236)
         self.pen.add(heading.group(f"Stream {short_name(stream.name, 60)} stores {count}."))
         for seq in self.seqs:
             pen, kept = Pen(f"col/{stream.name}/{seq}"), stream.holds(seq)
             self.draw_dot(pen, 0, self.box / 2, seq, "stored" if kept else "ghost")
-            title = f"Message {format_int(seq)} is {'stored' if kept else 'no longer'} in the stream."
+            title = f"Message {format_int(seq)} {_describe_presence(stream, seq)} in the stream."
             self.pen.add(pen.group(title, x=self.x(seq), y=top, message=f"{stream.name} {seq}"))
         return top + self.box
 
