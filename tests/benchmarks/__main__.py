@@ -33,6 +33,7 @@ NAMES = [
     "attached",
     "burst",
     "scrub",
+    "first_table",
     "long_session",
     "rewind",
     "paint",
