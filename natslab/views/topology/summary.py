@@ -283,8 +283,8 @@ def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             names = join_names([short_name(subject, 24) for subject in lost])
             detail = f": {names} no longer {'reaches' if len(lost) == 1 else 'reach'} {hub_name}"
         elif lost:
-            count = count_subjects(lost).format("subject")
-            detail = f": {count}, such as {short_name(lost[0], 20)}, no longer reach {hub_name}"
+            subjects = count_subjects(lost).format("subject")
+            detail = f": {subjects}, such as {short_name(lost[0], 20)}, no longer reach {hub_name}"
         text = f"{leaf_name} is cut off from {hub_name}{detail}."
         if blocked_state(blocked) == "held":
             text = f"{leaf_name} cannot reach {hub_name} because the link is held."
