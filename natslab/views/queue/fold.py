@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Callable
 from itertools import pairwise
@@ -24,11 +23,22 @@ from natslab.views.queue.groups import (
     join_group,
     separate_groups,
 )
+from natslab.views.queue.members import (
+    ensure_lane,
+    evict_lane,
+    find_lane,
+    find_sid,
+    insert_brick,
+    land_unlisted,
+    mark_gone,
+    mark_lost,
+    recount_external,
+    revive,
+    take_back,
+)
 from natslab.views.queue.rounds import PAUSE, begin_round
 from natslab.views.queue.state import (
-    MAX_BRICKS,
     MAX_CLIENTS,
-    MAX_LANES,
     MAX_MESSAGES,
     MAX_PLACES,
     Brick,
@@ -44,8 +54,6 @@ from natslab.views.queue.state import (
     member_clusters,
     overlaps_group,
 )
-
-MIN_BRICKS = 24  # that a lane keeps, however many lanes there are
 
 
 def fold(state: State, event: Event) -> None:
@@ -129,7 +137,7 @@ def _on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         group.has_twin |= bool(message.due)
         state.twice += len(message.due) == 1
         message.due[group.name] = Due(event.seq, [], lane.label)
-    _insert_brick(state, lane, Brick(id, event.seq, "here", event.t, event.t))
+    insert_brick(state, lane, Brick(id, event.seq, "here", event.t, event.t))
 
 
 def _join_consumer(state: State, receipt: Receipt, t: float) -> tuple[Group, Lane]:
@@ -143,14 +151,14 @@ def _join_consumer(state: State, receipt: Receipt, t: float) -> tuple[Group, Lan
                 del state.groups[other.name]
     group = ensure_consumer_group(state, consumer)
     sid = inbox.sid if consumer.deliver_subject else -1  # a pull client may use a new inbox for each fetch
-    known = _find_lane(group.lanes, inbox.client, sid)
+    known = find_lane(group.lanes, inbox.client, sid)
     if known and sid in known.subs:
         return group, known
     patterns = state.consumers.patterns(consumer)
-    lane = known if known and -1 in known.subs else _ensure_lane(group.lanes, inbox.client, patterns[0])
+    lane = known if known and -1 in known.subs else ensure_lane(group.lanes, inbox.client, patterns[0])
     lane.subs, lane.patterns, lane.is_external = {sid: patterns[0]}, list(patterns), inbox.is_external
-    _revive(lane, t)
-    _evict_lane(group)
+    revive(lane, t)
+    evict_lane(group)
     if not count:
         state.change.record("joined" if consumer.deliver_group else "shared", lane.label, t)
     return group, lane
@@ -171,7 +179,7 @@ def _on_sub(state: State, event: Sub) -> None:
                 if group is not None:
                     group.shrunk = True
                 if not lane.subs and not lane.gone:
-                    _mark_gone(state, group, lane, "left", event.t)
+                    mark_gone(state, group, lane, "left", event.t)
         return
     if _is_internal(event.subject):
         return
@@ -182,11 +190,11 @@ def _on_sub(state: State, event: Sub) -> None:
         return  # only its auto-unsubscribe limit changed
     group = None
     if not event.queue:
-        lane = _ensure_lane(state.copies, event.client, event.subject)
+        lane = ensure_lane(state.copies, event.client, event.subject)
     elif _is_wanted(state, event.queue, event.subject):
         group = join_group(state, event.client, event.queue, event.subject)
         before = len(group.lanes)
-        lane = _ensure_lane(group.lanes, event.client, event.subject)
+        lane = ensure_lane(group.lanes, event.client, event.subject)
         if len(group.lanes) > before:
             lane.joined_after = group.seen
     else:
@@ -199,10 +207,10 @@ def _on_sub(state: State, event: Sub) -> None:
     if event.subject not in lane.patterns:
         lane.patterns = [*lane.patterns[-9:], event.subject]
     if lane.gone or lane.opened == 0:
-        _revive(lane, event.t)
+        revive(lane, event.t)
     lane.is_external = event.source == "monitor" or event.client in state.external_clients
     if group is not None:
-        _evict_lane(group)
+        evict_lane(group)
     if group is not None and not group.spans_leafnodes:
         clusters = member_clusters(state, group)
         group.spans_leafnodes = len(clusters) > 1 and any(home in state.clusters for home in clusters)
@@ -210,11 +218,6 @@ def _on_sub(state: State, event: Sub) -> None:
             _reset_expected(group)
     if group is not None and (lane.is_external or group.had_external_member):
         _mark_mixed(group)
-
-
-def _revive(lane: Lane, t: float) -> None:
-    """Record that a lane's client is subscribed from time `t` on. What it lost before stays lost."""
-    lane.gone, lane.opened, lane.closed, lane.unlisted = "", t, math.inf, 0
 
 
 def _mark_mixed(group: Group) -> None:
@@ -227,38 +230,6 @@ def _reset_expected(group: Group) -> None:
     """Reset the expected share (mean and variance) of every member to zero."""
     for lane in group.lanes.values():
         lane.mean = lane.var = 0.0
-
-
-def _ensure_lane(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
-    """Return the lane for a client's new subscription, adding one to `lanes` if necessary.
-
-    The client's existing lane is reused unless one of its open subscriptions overlaps `pattern`.
-    """
-    name, number = client, 1
-    while name in lanes:
-        lane = lanes[name]
-        if lane.client == client and (lane.gone or not any(overlaps(pattern, p) for p in lane.subs.values())):
-            return lane
-        number += 1
-        name = f"{client}·{number}"
-    lanes[name] = Lane(label=name, client=client)
-    return lanes[name]
-
-
-def _evict_lane(group: Group) -> None:
-    """Drop one departed member if the group has more than MAX_LANES, preferring one that got nothing.
-
-    The group keeps its counts.
-    """
-    if len(group.lanes) <= MAX_LANES:
-        return
-    gone = [lane for lane in group.lanes.values() if not lane.alive]
-    if gone:
-        first = min(gone, key=lambda lane: lane.count > 0)
-        group.evicted += first.count > 0
-        group.evicted_count += first.count
-        group.evicted_lost += first.lost
-        del group.lanes[first.label]
 
 
 def _on_conn(state: State, event: Conn) -> None:
@@ -278,39 +249,15 @@ def _on_conn(state: State, event: Conn) -> None:
             continue
         if event.state == "open":
             if lane.gone == "lost" and lane.subs:
-                _revive(lane, event.t)
+                revive(lane, event.t)
                 if group is not None:
                     state.change.record("joined", lane.label, event.t)
         elif not lane.gone:
-            _mark_gone(state, group, lane, event.state, event.t)
+            mark_gone(state, group, lane, event.state, event.t)
         if event.state == "closed":
             lane.subs.clear()
             if group is not None:
                 group.shrunk = True
-
-
-def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: float) -> None:
-    """Mark a lane as gone for `reason` at time `t`, and its in-flight messages as lost.
-
-    For a group member, also set `lane.left_after` to the group's message count.
-    """
-    lane.gone, lane.closed = reason, t
-    if group is not None or lane.count:
-        state.change.record("left", lane.label, t)
-    if group is not None:
-        lane.left_after = group.seen
-    lane.lost += lane.unlisted
-    for brick in lane.bricks:
-        if brick.state == "way":
-            _mark_lost(lane, brick)
-
-
-def _mark_lost(lane: Lane, brick: Brick) -> None:
-    """Mark a message as lost, and add it to the lane's count and list of lost numbers."""
-    brick.state = "lost"
-    lane.lost += 1
-    if brick.n:
-        lane.numbers = [*lane.numbers[-19:], brick.n]
 
 
 def _on_pub(state: State, event: Pub) -> None:
@@ -396,7 +343,7 @@ def _on_recv(state: State, event: Recv) -> None:
         return  # its Deliver event follows
     message = state.messages.get(event.id) if event.id else None
     if not event.queue:
-        lane = _find_lane(state.copies, event.client, event.sid)
+        lane = find_lane(state.copies, event.client, event.sid)
         if lane is None or _is_internal(event.subject):
             return
         if event.status or event.reply.startswith("$JS.ACK."):
@@ -406,7 +353,7 @@ def _on_recv(state: State, event: Recv) -> None:
         lane.has_copy |= message is not None
         lane.count += 1
         n = min(d.n for d in message.due.values()) if message and message.due else 0
-        _insert_brick(
+        insert_brick(
             state,
             lane,
             Brick(
@@ -419,7 +366,7 @@ def _on_recv(state: State, event: Recv) -> None:
         )
         return
     group = find_group(state, event.client, event.queue, event.pattern or event.subject)
-    lane = _find_lane(group.lanes, event.client, event.sid) if group else None
+    lane = find_lane(group.lanes, event.client, event.sid) if group else None
     if group and lane:
         _record_delivery(state, group, lane, event.id, event.subject, event.t, "here")
 
@@ -439,7 +386,7 @@ def _on_hop(state: State, event: Hop) -> None:
     client = event.client or f"cid {event.cid}"
     lanes = [lane for lane in group.lanes.values() if lane.client == client]
     if not lanes:
-        lane = _ensure_lane(group.lanes, client, event.sub)
+        lane = ensure_lane(group.lanes, client, event.sub)
         lane.is_external, lane.opened, lane.joined_after = True, event.t, max(0, group.seen - 1)
         lane.patterns = [event.sub or event.subject]
         lanes = [lane]
@@ -454,13 +401,13 @@ def _on_hop(state: State, event: Hop) -> None:
         return
     lane = alive[0] if alive else lanes[-1]
     if lane.is_external and lane.gone:
-        _revive(lane, event.t)
+        revive(lane, event.t)
     status = "here" if lane.is_external and not event.error else "way"
     _record_delivery(state, group, lane, event.id, event.subject or message.subject, event.t, status)
     if event.error or lane.gone:
         for brick in lane.bricks[-50:]:
             if brick.id == event.id and brick.state == "way":
-                _mark_lost(lane, brick)
+                mark_lost(lane, brick)
 
 
 def _record_delivery(
@@ -473,7 +420,7 @@ def _record_delivery(
     """
     message = state.messages.get(id) if id else None
     brick = next((b for b in reversed(lane.bricks) if b.id == id), None) if id else None
-    if id and brick is None and status == "here" and _land_unlisted(lane, 1):
+    if id and brick is None and status == "here" and land_unlisted(lane, 1):
         return  # a client reports its messages in order, so it is the oldest in flight
     if message is None and id and brick is None:
         # Published before the group was known here, or mapped from another subject.
@@ -482,10 +429,10 @@ def _record_delivery(
     due = message.due.get(group.name) if message else None
     assumed = group.lanes.get(due.to, lane) if due else lane
     if due is not None and assumed is not lane and assumed.client == lane.client:
-        _take_back(assumed, id)
+        take_back(assumed, id)
         due.to = lane.label
         lane.count += 1
-        _insert_brick(state, lane, Brick(id, due.n, status, message.t if message else t, t))
+        insert_brick(state, lane, Brick(id, due.n, status, message.t if message else t, t))
         return
     if brick is not None:
         if status == "here" and brick.state != "here":
@@ -517,32 +464,14 @@ def _record_delivery(
     group.last = max(group.last, t)
     if lane.is_external:
         lane.traced_count += 1
-        _recount_external(group, lane)
+        recount_external(group, lane)
     else:
         group.total += 1
         lane.count += 1
     named = due.n and group.total == 1 and len(state.groups) == 1
     state.change.record("chosen" if named else "shared", lane.client, t, due.n)
     key = id or f"{group.name}#{group.total}"
-    _insert_brick(state, lane, Brick(key, due.n, status, message.t if message else t, t))
-
-
-def _land_unlisted(lane: Lane, count: int) -> int:
-    """Record that up to `count` of the messages in flight without a brick have arrived; return how many."""
-    landed = min(count, lane.unlisted)
-    lane.unlisted -= landed
-    lane.lost -= landed if lane.gone else 0
-    return landed
-
-
-def _take_back(lane: Lane, id: str) -> None:
-    """Remove a message that only a trace has credited to a lane from its count, bricks and losses."""
-    lane.count -= 1
-    for brick in [brick for brick in lane.bricks if brick.id == id]:
-        lane.bricks.remove(brick)
-        if brick.state == "lost":
-            lane.lost -= 1
-            lane.numbers = [n for n in lane.numbers if n != brick.n]
+    insert_brick(state, lane, Brick(key, due.n, status, message.t if message else t, t))
 
 
 def _absorb_in_flight(state: State, group: Group, event: Many) -> int:
@@ -550,29 +479,16 @@ def _absorb_in_flight(state: State, group: Group, event: Many) -> int:
     lanes = [lane for lane in group.lanes.values() if lane.client == event.client]
     unlisted = 0
     for lane in lanes:
-        landed = _land_unlisted(lane, event.count - unlisted)
+        landed = land_unlisted(lane, event.count - unlisted)
         lane.count, group.total, unlisted = lane.count - landed, group.total - landed, unlisted + landed
     in_flight = [(lane, b.id) for lane in lanes for b in lane.bricks if b.state == "way"]
     del in_flight[event.count - unlisted :]
     for lane, id in in_flight:
-        _take_back(lane, id)
+        take_back(lane, id)
         group.total -= 1
         if id in state.messages and (due := state.messages[id].due.get(group.name)):
             due.to = ""
     return unlisted + len(in_flight)
-
-
-def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
-    """Insert a brick into the lane in publishing order, dropping the oldest if the lane is too long."""
-    at = len(lane.bricks)
-    while at and brick.n and lane.bricks[at - 1].n > brick.n:
-        at -= 1
-    lane.bricks.insert(at, brick)
-    if lane.count % MIN_BRICKS == 1:  # counting the lanes for every message would be quadratic
-        lanes = len(state.copies) + sum(len(group.lanes) for group in state.groups.values())
-        state.max_bricks = max(MIN_BRICKS, min(160, MAX_BRICKS // (1 + lanes)))
-    while len(lane.bricks) > state.max_bricks:
-        lane.unlisted += lane.bricks.pop(0).state == "way"
 
 
 def _on_many(state: State, event: Many) -> None:
@@ -593,7 +509,7 @@ def _on_many(state: State, event: Many) -> None:
             state.twice += event.count if groups > 1 else 0
     elif event.queue:
         target = find_group(state, event.client, event.queue, event.subject)
-        lane = _find_lane(target.lanes, event.client, event.sid) if target else None
+        lane = find_lane(target.lanes, event.client, event.sid) if target else None
         if target and lane:
             new = event.count - _absorb_in_flight(state, target, event)
             if not target.had_external_member and not target.spans_leafnodes:
@@ -606,7 +522,7 @@ def _on_many(state: State, event: Many) -> None:
             state.change.record("shared", lane.label, event.t)
             target.last = max(target.last, event.t)
     else:
-        lane = _find_lane(state.copies, event.client, event.sid)
+        lane = find_lane(state.copies, event.client, event.sid)
         if lane:
             lane.count += event.count
             lane.bulk += event.count
@@ -650,35 +566,13 @@ def _on_connz(state: State, event: Snap) -> None:
             for lane in (group.lanes if group else state.copies).values():
                 if lane.client != client or not lane.is_external:
                     continue
-                sid = _find_sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
+                sid = find_sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
                 if sid is not None:
                     lane.served[sid] = int(sub.get("msgs", 0))
                     before = lane.count
-                    _recount_external(group, lane)
+                    recount_external(group, lane)
                     if group is not None and lane.count > before:
                         state.change.record("shared", lane.label, event.t)
-
-
-def _find_sid(lane: Lane, sid: str, pattern: str) -> int | None:
-    """Return the lane's id of a subscription that connz reported, or None if it has no such subscription.
-
-    A non-numeric `sid`, which clients other than nats-py may use, is matched by `pattern` instead.
-    """
-    sids = (s for s, p in lane.subs.items() if (str(s) == sid if sid.isdecimal() else p == pattern))
-    return next(sids, None)
-
-
-def _recount_external(group: Group | None, lane: Lane) -> None:
-    """Raise an external lane's count to the larger of the server's and the traces'.
-
-    Set its `bulk` to the untraced part, and adjust the group's `total` and `bulk` if `group` is given.
-    """
-    count = max(lane.traced_count, lane.closed_count + sum(lane.served.values()), lane.count)
-    bulk = count - lane.traced_count
-    if group is not None:
-        group.total += count - lane.count
-        group.bulk += bulk - lane.bulk
-    lane.count, lane.bulk = count, bulk
 
 
 def _on_drop(state: State, event: Drop) -> None:
@@ -697,17 +591,9 @@ def _on_drop(state: State, event: Drop) -> None:
     state.change.record("lost", lane.label, event.t)
     received = [b for b in lane.bricks if b.state == "here" and (not event.id or b.id == event.id)]
     if received and lane.count == len(lane.bricks):
-        _mark_lost(lane, max(received, key=lambda b: b.t))
+        mark_lost(lane, max(received, key=lambda b: b.t))
     else:
         lane.lost = min(lane.count, lane.lost + event.count)
-
-
-def _find_lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
-    """Return the client's lane that has or had subscription `sid`, else its newest lane, else None."""
-    if (lane := lanes.get(client)) and lane.client == client and sid in lane.subs:
-        return lane  # the usual case
-    own = (lane for lane in reversed(lanes.values()) if lane.client == client)
-    return max(own, key=lambda lane: (sid in lane.subs, sid in lane.ended), default=None)
 
 
 def _is_internal(subject: str) -> bool:
