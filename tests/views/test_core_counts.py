@@ -3,12 +3,14 @@
 import pytest
 
 from natslab._util.text import format_int
+from natslab.clients import meter
 from natslab.tape.event import Conn, Deliver, End, Hop, Many, Pub, Recv, Snap, Store, Sub
 from natslab.tape.observations import Story, observe
 from natslab.tape.observations.context import MAX_ENTRIES
 from natslab.views import journey, queue, requests, routing
 from natslab.views.queue.state import MAX_LANES, MAX_MESSAGES
 from natslab.views.requests.state import MAX_REPLIES, MAX_REQUESTS
+from natslab.views.routing.bursts import MAX_SAMPLES
 from natslab.views.routing.fold import MAX_IN_FLIGHT
 from natslab.views.routing.state import MAX_HOPS, MAX_SUBJECTS
 from natslab.views.routing.verdicts import select_shown
@@ -94,6 +96,7 @@ def test_subscribers_beyond_the_kept_hops_are_not_called_missed():
 
 
 def test_pooled_subjects_of_a_fast_publisher_are_no_subject():
+    assert MAX_SAMPLES == meter.MAX_SAMPLES
     run = Replay(routing).add(Many(client="shop", way="pub", subject=">", count=900, first=["a.1"]))
     assert (run.state.burst.subject, run.state.burst.has_several_subjects) == ("a.1", False)
     run.add(Many(client="shop", way="pub", subject=">", count=900, first=["a.1", "a.2", "a.3"]))

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from natslab.clients.meter import MAX_SAMPLES
 from natslab.tape.event import Many, Pub, Store
 from natslab.tape.subject import matches, overlaps
 from natslab.views._accounts import client_account, reaches, stream_account
 from natslab.views._shares import list_subjects
 from natslab.views.routing.state import GAP, Arrival, Burst, State, Stream
+
+MAX_SAMPLES = 3  # subjects that a batch names; with this many, it may have had others
 
 
 def add_published(state: State, event: Pub | Many) -> None:
