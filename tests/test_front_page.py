@@ -45,8 +45,8 @@ def test_captions_agree_with_the_flow_view(root: Path) -> None:
         before, crash, again, end = (
             {mark["key"]: json.dumps(mark) for mark in frame["scene"]["marks"]} for frame in scenes
         )
-        assert "crashed" not in before[f"client/{victim}"] + crash[f"client/{rescuer}"]
-        assert "crashed" in crash[f"client/{victim}"]
+        assert "killed" not in before[f"client/{victim}"] + crash[f"client/{rescuer}"]
+        assert "killed" in crash[f"client/{victim}"]
         assert f"ORDERS {number}" in crash[f"in/client/{victim}"]
         assert f"ORDERS {number}" in again[f"in/client/{rescuer}"]
         assert "is acked" in end[f"msg/consumer/ORDERS/packers/{number}"]

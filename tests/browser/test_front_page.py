@@ -91,7 +91,7 @@ def test_pause_holds_the_picture_at_any_width(visit: Callable[..., Page]) -> Non
     wide = page.locator(".nl-picture").get_attribute("viewBox")
     page.set_viewport_size(PHONE)
     expect(page.locator(".nl-picture")).not_to_have_attribute("viewBox", wide)
-    expect(page.locator(".nl-world")).to_contain_text("crashed")
+    expect(page.locator(".nl-world")).to_contain_text("killed")
     caption = page.locator(CAPTION).text_content()
     page.get_by_role("button", name="Play").click()
     page.clock.run_for(8000)
@@ -101,9 +101,9 @@ def test_pause_holds_the_picture_at_any_width(visit: Callable[..., Page]) -> Non
 def test_reduced_motion_waits_for_the_reader(visit: Callable[..., Page]) -> None:
     page = visit(reduced_motion="reduce")
     page.clock.run_for(6000)
-    expect(page.locator(".nl-world")).not_to_contain_text("crashed")
+    expect(page.locator(".nl-world")).not_to_contain_text("killed")
     page.locator(".front-step").nth(1).click()
-    expect(page.locator(".nl-world")).to_contain_text("crashed")
+    expect(page.locator(".nl-world")).to_contain_text("killed")
     expect(page.locator("figure button:visible")).to_have_count(5)  # Play and the steps; none of the stage
 
 

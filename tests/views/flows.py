@@ -19,9 +19,11 @@ EMBEDDED = flow.Options(noun="order", height=448, client_slot=(250, 24), add_slo
 class System(Replay):
     """Feeds the flow view the events of whole operations."""
 
+    VIEW = flow
+
     def __init__(self, *of):
         self.events = []
-        super().__init__(flow, *of)
+        super().__init__(self.VIEW, *of)
         self.stored, self.delivered = {}, {}
 
     def add(self, *events, after=0.001):

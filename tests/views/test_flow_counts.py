@@ -1,5 +1,6 @@
 """The flow view's counts, checked against a direct count of the events, and its remarks on what they omit."""
 
+import re
 from collections import Counter
 
 import pytest
@@ -252,3 +253,31 @@ def test_lower_bound_stays_one_when_its_lane_is_merged():
     system.add(Many(way="recv", client="w", sid=1, subject=">", count=500))
     merged = merge_channels(Channel("subject", "a.*"), [system.state.channels["subject/a.0"]])
     assert merged.receivers["w"].is_partial
+
+
+@pytest.mark.parametrize(("limit", "is_exact"), [(2_000, True), (50, False)])
+def test_headline_counts_every_sender_of_a_fleet_or_none(monkeypatch, limit, is_exact):
+    monkeypatch.setattr("natslab.views.flow.state.MAX_CLIENTS", limit)
+    system = System().connect("dashboard", "fleet.>")
+    for n in range(250):
+        system.connect(f"robot-{chr(97 + n % 26) * (1 + n // 26)}")
+        system.publish("fleet.pose", "dashboard", by=list(system.state.clients)[-1], after=0.001)
+    assert re.findall(r"\d+", flow.describe(system.state)[0]) == ["249"] * is_exact
+    assert system.state.channels["subject/fleet.pose"].sent == 250
+
+
+def test_a_forgotten_requester_keeps_its_reply(monkeypatch):
+    monkeypatch.setattr("natslab.views.flow.state.MAX_CLIENTS", 2)
+    system = System().connect("dispatcher").connect("robot", "stop")
+    system.publish("stop", "robot", by="dispatcher", reply="_INBOX.x")
+    system.add(Pub(id="c/9/1", client="robot", subject="_INBOX.x"))
+    system.add(Recv(id="c/9/1", client="dispatcher", sid=2, subject="_INBOX.x"))
+    system.kill("dispatcher").connect("another")
+    assert sum(edge.replies for edge in system.state.channels["subject/stop"].senders.values()) == 1
+
+
+@pytest.mark.parametrize(("code", "status"), [(0, "exited"), (1, "crashed"), (-9, "killed")])
+def test_a_kill_is_not_called_a_crash(code, status):
+    system = System().connect("worker", "jobs").connect("porter", "jobs").kill("porter")
+    system.snap("program", {"client": "worker", "state": "exited", "code": code})
+    assert [system.state.clients[name].status for name in ("porter", "worker")] == ["killed", status]

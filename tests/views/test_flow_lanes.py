@@ -7,15 +7,12 @@ import pytest
 from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
-from natslab.tape.event import Conn, End, Many, Pub, Recv, Server
+from natslab.tape.event import Conn, End, Many, Pub, Recv
 from natslab.tape.tape import Tape
 from natslab.views import flow
-from natslab.views.flow.state import NOTABLE, News
 from tests.kit.wording import mentions
 from tests.views.flows import EMBEDDED, System, assert_apart
 from tests.views.pictures import keyed
-
-RUNNING = [EMBEDDED, flow.Options(noun="order", is_live_system=True)]
 
 
 def read_counts(scene):
@@ -90,148 +87,6 @@ def test_a_travelling_dot_passes_above_the_stored_ones():
     (before, y), (after, same_y) = way[-3:-1]
     assert before < stored.x < after and y == same_y < stored.y - 20
     assert way[-1] == (keyed(scene)["msg/S/3"].x, stored.y)
-
-
-def test_headline_of_a_running_system_returns_to_its_wiring_after_a_command():
-    system = System().connect("billing", "orders.*").connect("audit", "orders.*").connect("spy", "notes")
-    system.connect("shop").connect("you").publish("orders.eu", "billing", "audit")
-    system.kill("audit").publish("orders.eu", "billing", by="you", after=20)
-    system.publish("notes", "spy", by="you", after=3)
-    assert mentions(flow.describe(system.state, EMBEDDED)[0], "You", "spy")
-    system.publish("orders.eu", "billing", after=10)
-    headline = flow.describe(system.state, EMBEDDED)[0]
-    assert mentions(headline, "shop", "billing")
-    assert not any(name in headline for name in ("you", "audit", "spy"))
-
-
-def summarise(system, options):
-    return " ".join(flow.describe(system.state, options))
-
-
-@pytest.mark.parametrize("options", RUNNING)
-@pytest.mark.parametrize("kind", [kind for kind in NOTABLE if kind != "crashed"])
-def test_a_failed_command_has_the_headline_of_a_running_system_while_it_is_read(options, kind):
-    def send_order(after):
-        system.publish("orders.eu", "billing", after=after)
-        system.state.report(News(kind, system.state.now, "billing"))
-
-    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
-    send_order(1)
-    system.publish("typo", by="you")
-    for _ in range(4):
-        send_order(1)
-        assert mentions(summarise(system, options), "typo")
-    send_order(1.5)
-    assert "typo" not in summarise(system, options)
-
-
-@pytest.mark.parametrize("options", RUNNING)
-def test_a_failed_command_yields_to_the_next_command_and_to_a_later_crash(options):
-    system = System().connect("billing", "orders.eu", "q").connect("audit", "orders.eu", works=True)
-    system.publish("orders.eu", "billing", "audit")
-    assert system.state.notice.kind == "outsider"
-    for subject in ("typo", "another"):
-        system.publish(subject, by="you")
-        assert mentions(summarise(system, options), subject)
-    system.publish("orders.eu", "billing", "audit", by="you")
-    assert "another" not in summarise(system, options)
-    system.publish("typo", by="you")
-    assert mentions(summarise(system.kill("billing"), options), "billing", "crashed")
-    assert "typo" not in summarise(system.connect("billing"), options)
-    system.kill("billing").publish("later", by="you")
-    assert mentions(summarise(system, options), "later")
-
-
-@pytest.mark.parametrize(
-    "event", [Server(name="n2", state="down"), Many(way="pub", client="you", subject="orders.eu", count=99)]
-)
-def test_a_failed_command_yields_to_a_change_of_a_server_and_to_a_fast_command(event):
-    system = System().server("n1", "up").server("n2", "up")
-    system.publish("orders.eu", "billing")
-    system.publish("typo", by="you")
-    system.add(Many(way="pub", client="shop", subject="orders.eu", count=99))
-    assert mentions(summarise(system, EMBEDDED), "typo")
-    assert "typo" not in summarise(system.add(event), EMBEDDED)
-
-
-@pytest.mark.parametrize("outcome", ["refused", "timeout", "no responders"])
-def test_a_typed_request_that_fails_is_not_called_an_order(outcome):
-    system = System()
-    system.publish("orders.eu", "billing")
-    system.add(Pub(id="c/2/1", client="you", subject="price", reply="_INBOX.x"))
-    text = summarise(system.add(End(of="request", id="c/2/1", outcome=outcome)), EMBEDDED)
-    assert mentions(text, "price") and not re.search(r"order|\d", text)
-
-
-@pytest.mark.parametrize("options", RUNNING)
-def test_a_failed_command_stays_in_a_paused_system_until_it_is_corrected(options):
-    system = System().connect("billing", "orders.eu").connect("you", "price")
-    system.publish("orders.eu", "billing")
-    system.publish("typo", by="you")
-    assert mentions(summarise(system.add(Conn(client="late", no=1), after=6), options), "typo")
-    system.publish("typo", by="you")
-    system.publish("price", "you", reply="_INBOX.x")
-    system.add(Pub(id="c/2/1", client="you", subject="_INBOX.x"))  # a reply is no new command
-    assert mentions(summarise(system, options), "typo")
-    system.publish("orders.eu", "billing", by="you")
-    assert "typo" not in summarise(system, options)
-
-
-@pytest.mark.parametrize("argument", ["orders.eu", "since=2"])
-def test_a_failed_command_has_no_headline_in_a_view_of_another_subject_or_period(argument):
-    system = System(argument)
-    system.publish("typo", by="you")
-    system.publish("orders.eu", "billing", after=2)
-    assert "typo" not in summarise(system, EMBEDDED)
-
-
-def test_a_failed_command_in_a_notebook_yields_to_a_program_that_succeeds():
-    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
-    system.publish("typo", by="you")
-    assert mentions(flow.describe(system.state)[0], "typo", "nobody")
-    system.publish("orders.eu", "billing", after=1)
-    assert mentions(flow.describe(system.state)[0], "shop", "billing")
-
-
-@pytest.mark.parametrize("options", RUNNING)
-@pytest.mark.parametrize("repeats", [1, 2])
-def test_a_typed_message_is_named_by_its_subject_and_not_as_an_order(options, repeats):
-    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
-    system.publish("orders.eu", "billing")
-    system.publish("orders.us")
-    assert mentions(flow.describe(system.state, options)[0].lower(), "order 2")
-    for _ in range(repeats):
-        system.publish("typo", by="you")
-    headline = flow.describe(system.state, options)[0].lower()
-    assert mentions(headline, "your", "typo") and not re.search(r"order|\d", headline)
-
-
-@pytest.mark.parametrize("options", RUNNING)
-@pytest.mark.parametrize(("sender", "noun"), [("you", "message"), ("till", "order")])
-def test_only_a_program_sends_orders_while_the_shop_is_quiet(options, sender, noun):
-    system = System().server("n1", "up").server("n2", "up")
-    system.publish("shop.eu", "billing")
-    system.publish("typo", by=sender, after=6)
-    assert mentions(flow.describe(system.server("n2", "down").state, options)[0], "typo", noun)
-
-
-@pytest.mark.parametrize("options", RUNNING)
-@pytest.mark.parametrize("receivers", [[], ["spy"]])
-def test_a_message_typed_on_the_subject_of_the_shop_is_not_an_order(options, receivers):
-    system = System().connect("shop").connect("you")
-    system.publish("notes", *receivers)
-    system.connect("spy", "notes").publish("notes", "spy", by="you", after=1)
-    headline = flow.describe(system.state, options)[0].lower()
-    assert mentions(headline, "you", "spy") and "order" not in headline
-
-
-@pytest.mark.parametrize("options", RUNNING)
-def test_the_user_does_not_take_the_place_of_a_disconnected_shop_in_the_wiring(options):
-    system = System().connect("billing", "shop.eu").connect("spy", "notes").connect("shop")
-    system.publish("shop.eu", "billing")
-    system.add(Conn(client="shop", no=1, state="lost")).publish("notes", "spy", by="you", after=6)
-    headline = flow.describe(system.state, options)[0].lower()
-    assert mentions(headline, "you", "spy") and not re.search("order|billing", headline)
 
 
 def test_headline_names_only_the_latest_exchange():
@@ -349,3 +204,11 @@ def test_long_names_with_the_same_end_keep_their_beginning():
         len({mark.runs[0][0] for key, mark in marks.items() if "-service-" in key and key.endswith("/name")})
         == 4
     )
+
+
+def test_a_failed_command_in_a_notebook_yields_to_a_program_that_succeeds():
+    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
+    system.publish("typo", by="you")
+    assert mentions(flow.describe(system.state)[0], "typo", "nobody")
+    system.publish("orders.eu", "billing", after=1)
+    assert mentions(flow.describe(system.state)[0], "shop", "billing")

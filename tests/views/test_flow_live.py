@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.playback.player import Player
-from natslab.tape.event import Conn, Sub
+from natslab.tape.event import Conn
 from natslab.tape.tape import Tape
 from natslab.views import flow
 from tests.kit.replicas import TAPE
@@ -35,9 +35,9 @@ def measure(scene):
     return scene.height, boxes
 
 
-def start_shop():
+def start_shop(system=None):
     """Return a system in which a queue group of packers, and billing, have each received an order."""
-    system = System().connect("billing", "S.new", works=True)
+    system = (system or System()).connect("billing", "S.new", works=True)
     for name in PACKERS:
         system.connect(name, "S.new", "packers", works=True)
     for name in PACKERS:
@@ -154,16 +154,6 @@ def test_headline_names_the_longest_queue_for_as_long_as_there_is_one():
     assert mentions(flow.describe(system.state)[0], "queued", "packer-3")
     finish(system, "packer-3", first)
     assert "queued" not in flow.describe(system.state)[0]
-
-
-def test_plain_subscriber_of_a_live_system_does_not_hide_a_queue():
-    system = start_shop()
-    assert "outside" not in flow.describe(system.state, LIVE)[0]
-    system.add(Sub(client="packer-2", sid=1, subject="S.new", queue="packers"))
-    system.work("packer-2", "started", id=system.publish("S.new", "packer-2"), seconds=9)
-    for _ in range(3):
-        system.publish("S.new", "packer-2")
-    assert mentions(flow.describe(system.state, LIVE)[0], "queued", "packer-2")
 
 
 @pytest.mark.parametrize("delay", [0.1, 1.6])

@@ -3,7 +3,7 @@
 For lessons:
 
     state.clients["billing"].received                       8
-    state.clients["billing"].status                         "" while connected, or e.g. "crashed"
+    state.clients["billing"].status                         "" while connected, or e.g. "killed"
     state.channels["subject/orders.new"].dropped            4
     state.channels["stream/ORDERS"].senders["shop"].count   12
 """

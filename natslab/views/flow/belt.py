@@ -42,7 +42,7 @@ def draw_belt(options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
     if row.newer:
         yield label(f"msg/{row.key}/more", locate_slot(row), y + 4, format_more(row.newer), "t11 w6 middle")
     if not stream.messages:
-        text = describe_removals(channel) or ("all removed" if stream.dropped >= 0 else "empty")
+        text = describe_removals(stream) or "empty"
         yield label(f"removed/{row.key}", row.text_x, y + 4, text, "t11 ink3", max_width=row.text_width)
     if older := stream.within(0, row.sequences[0] - 1) if row.sequences else 0:
         title = f"{pluralize(older, 'older message is', 'older messages are')} not drawn."

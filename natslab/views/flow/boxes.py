@@ -16,7 +16,7 @@ from natslab.views.flow.dots import CORE_LEG_TIME, PITCH, STREAM_LEG_TIME, draw_
 from natslab.views.flow.layout import BUTTON_MARGIN, HEAD, LINE, SMALL_LINE, Box, Part, Plan
 from natslab.views.flow.names import fit_name
 from natslab.views.flow.plan import format_total
-from natslab.views.flow.state import Client, Item, Options, State
+from natslab.views.flow.state import DEAD, Client, Item, Options, State
 
 _IDLE_TIME = 0.3  # seconds; the word would flash in shorter pauses
 _NAMES = {"hold": "you --hold"}  # the connection that commands use for that flag
@@ -117,7 +117,7 @@ def _draw_compact(state: State, part: Part, after: str = "") -> Pen:
 def _start_box(part: Part, top: float, after: str = "") -> Pen:
     """Return a pen with a part's frame, and its lines from `top` on. Counts wait for the trip `after`."""
     pen, box, status = Pen(part.key), part.box, part.status
-    colour = "dead" if status == "crashed" else "ink3" if status else "ink2"
+    colour = "dead" if status in DEAD else "ink3" if status else "ink2"
     draw_frame(pen, box, colour, status not in ("", "exited"))
     pad, pitch = 12 if box.w > 126 else 8, SMALL_LINE if part.is_compact else LINE
     for i, (text, classes, count) in enumerate(part.lines):
@@ -179,7 +179,7 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
     if part.is_group:
         client = max(part.clients, key=lambda c: (bool(c.working), c.last.t if c.last else 0))
     item = client.working[0] if client.working else client.last
-    if part.status == "crashed" and item and not _is_left_behind(state, item):
+    if part.status in DEAD and item and not _is_left_behind(state, item):
         item = None
     trip, x = item.trip if item and not part.status else "", locate_dot(part)
     pen, room = _start_box(part, HEAD + 10, trip), box.right - part.inset - x - 26
@@ -202,13 +202,13 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
         text = f"{status}, got #{number}".removeprefix(", ")
         if text_width(text, "t11") <= room:
             status = text
-        elif status != "crashed":
+        elif status not in DEAD:
             item = None  # without those words, its dot would look like a count
     _draw_name(pen, state, part.name, x + 20, box.y + (19 if status or is_worker else 25), room)
     if status:
         pen.label("status", x + 20, box.y + 33, status, "t11 ink2", max_width=room, after=trip)
     pen.circle("seat", x, box.y + 20, 12, "edge line dots", 1.5)
-    if status == "crashed" and item is None:
+    if status in DEAD and item is None:
         pen.path("cross", cross(x, box.y + 20, 5), "edge dead round", 2)
     yield pen.group(title, opens=_choose_view(client))
     contents = _draw_contents(state, options, part, item, has_bar=is_worker and not status)

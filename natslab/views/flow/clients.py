@@ -13,12 +13,13 @@ from natslab.tape.observations.faults import SEVERED
 from natslab.tape.work import CANCEL_TIME, MAX_HELD
 from natslab.views._accounts import client_account
 from natslab.views.flow.channels import is_plumbing
-from natslab.views.flow.state import MAX_INTERESTS, MAX_MESSAGES, Client, Interest, Item, News, State
+from natslab.views.flow.state import DEAD, MAX_MESSAGES, MAX_SOURCES, Client, Interest, Item, News, State
 
 PILE = 3  # messages in one client's buffer that are notable
 SLOW_HANDLER = "slow consumer: the handler"  # how the reason for a drop by a client's library begins
 _MAX_AWAY = 8
-_ORDERLY_CODES = (0, -2, -15)  # success, SIGINT and SIGTERM
+#: By exit code: success, SIGINT, SIGTERM and SIGKILL.
+_ENDINGS: dict[int | None, str] = {0: "exited", -2: "exited", -15: "exited", -9: "killed"}
 
 
 def on_connection(state: State, event: Conn) -> None:
@@ -28,7 +29,7 @@ def on_connection(state: State, event: Conn) -> None:
         if client.server != event.place:
             client.earlier_server = client.server
         client.status, client.server, client.is_external = "", event.place, not event.no
-        if state.notice.kind == "crashed" and state.notice.client == client.name and not state.notice.count:
+        if state.notice.kind in DEAD and state.notice.client == client.name and not state.notice.count:
             state.notice = News()
         state.departed_patterns.pop(client.name, None)
         client.reopen()
@@ -42,8 +43,8 @@ def on_connection(state: State, event: Conn) -> None:
             remember(state.departed_patterns, client.name, patterns, _MAX_AWAY)
         if event.why == HUNG_UP:
             client.status = "disconnected"
-        elif client.status not in ("crashed", "exited"):
-            _leave(state, client, "crashed" if event.why == SEVERED else "disconnected", event.t)
+        elif client.status not in (*DEAD, "exited"):
+            _leave(state, client, "killed" if event.why == SEVERED else "disconnected", event.t)
 
 
 def on_program(state: State, event: Snap) -> None:
@@ -52,19 +53,19 @@ def on_program(state: State, event: Snap) -> None:
     if (client := state.clients.get(report.client)) is None:
         return
     if report.state == "exited":
-        _leave(state, client, "exited" if report.code in _ORDERLY_CODES else "crashed", event.t)
+        _leave(state, client, _ENDINGS.get(report.code, "crashed"), event.t)
     elif (client.status, report.state) in (("", "frozen"), ("frozen", "thawed")):
         client.status = "" if client.status else "frozen"
 
 
 def _leave(state: State, client: Client, status: str, t: float) -> None:
-    """End a client's work, and report a crash with what it held."""
+    """End a client's work, and report its death with what it held."""
     client.status, client.left, held = status, t, client.abandon(t)
     for item in held:
         item.is_kept = _is_kept(state, item)
     client.retrying.clear()
     client.unsent.clear()
-    if status != "crashed" or not (client.sender_rank or client.receiver_rank):
+    if status not in DEAD or not (client.sender_rank or client.receiver_rank):
         return
     if not client.reports_work:
         held = [
@@ -74,8 +75,9 @@ def _leave(state: State, client: Client, status: str, t: float) -> None:
             if attempt.client == client.name and not attempt.end
         ]
     fates = {_find_fate(state, item) for item in held}
-    number, fate = state.find_number(held[0]) if held else 0, fates.pop() if len(fates) == 1 else ""
-    state.report(News("crashed", t, client.name, number, count=len(held), detail=fate))
+    numbers, fate = [state.find_number(item) for item in held], fates.pop() if len(fates) == 1 else ""
+    number = numbers[0] if numbers and all(numbers) else 0
+    state.report(News(status, t, client.name, number, count=len(held), detail=fate))
 
 
 def _is_kept(state: State, item: Item) -> bool:
@@ -107,10 +109,11 @@ def on_subscription(state: State, event: Sub) -> None:
         return
     client = state.ensure_receiver(event.client)
     client.add_source(event.subject)
+    state.has_queue_groups |= bool(event.queue)
     if key not in client.interests:
         earlier = client.interests.pop(f"{event.subject} {event.queue}", None)
         interest = Interest(event.subject, event.queue, True, earlier.count if earlier else 0, event.t)
-        remember(client.interests, key, interest, MAX_INTERESTS)
+        remember(client.interests, key, interest, MAX_SOURCES)
         client.record_reading(event.t)
         state.report(News("subscribed", event.t, client.name, subject=event.subject))
 
@@ -133,11 +136,9 @@ def on_backlog(state: State, event: Snap) -> None:
 
 
 def on_drop(state: State, event: Drop) -> None:
-    """Count the messages that a slow client's library has discarded, or note why a stream lost some."""
-    if (channel := state.channels.get(f"stream/{event.stream}")) and event.why != "skipped":
-        remember(channel.removals, event.why or "cause unknown", True, MAX_INTERESTS)
-        if event.why in ("purged", "deleted"):  # by a client, unlike an expiry
-            channel.era = state.era
+    """Count the messages that a slow client's library has discarded. A purge makes its stream active."""
+    if event.why in ("purged", "deleted") and (channel := state.channels.get(f"stream/{event.stream}")):
+        channel.era = state.era
     if event.client and not event.stream and event.why.startswith(SLOW_HANDLER):
         client = state.ensure_client(event.client)
         client.discarded += event.count
@@ -168,7 +169,8 @@ def accept_item(state: State, client: Client, item: Item, trip_key: str) -> None
         if trip := state.trips.get(trip_key):
             trip.is_queued = len(client.working) + len(client.buffer) > 1
         _report_pile(state, client, item.t)
-        groups = () if find_queue(client) else map(find_queue, _iter_peers(state, client))
+        is_outside = state.has_queue_groups and not find_queue(client)
+        groups = map(find_queue, _iter_peers(state, client)) if is_outside else ()
         if any(group and group[1] == item.source for group in groups):
             state.report(News("outsider", item.t, client.name))
 

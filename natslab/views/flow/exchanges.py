@@ -40,17 +40,22 @@ def choose_exchange(channels: list[Channel]) -> list[Channel]:
 
 def _list_origins(channel: Channel) -> list[str]:
     """Return the senders whose core messages are known to have reached a receiver."""
-    return list(dict.fromkeys(name for edge in channel.receivers.values() for name in edge.origins))
+    return [name for name, edge in channel.senders.items() if edge.is_received]
 
 
 def _list_clients(sides: Iterable[dict[str, Edge]]) -> list[str]:
-    """Return the names of the clients that have had messages; all of the user's connections are "you"."""
-    names = (name for edges in sides for name, edge in edges.items() if edge.count and name)
+    """Return the names of the clients that have had messages; all of the user's connections are "you".
+
+    The last is "" if some clients have been forgotten.
+    """
+    names = sorted((name for edges in sides for name, edge in edges.items() if edge.count), key="".__eq__)
     return list(dict.fromkeys("you" if is_user(name) else name for name in names))
 
 
 def _join(names: list[str], room: int = _MAX_LIST, rest: str = "") -> str:
     """Return a list of names or, if that is long, the first and `rest`, by default the others' number."""
+    if "" in names:
+        return f"{shorten_for_sentence(names[0]) or 'some clients'} and others"
     text = join_names(map(shorten_for_sentence, names[:9]))
     if len(names) < 3 or (len(text) <= room and len(names) <= 9):
         return text
@@ -62,7 +67,7 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     first = channels[0]
     if first.kind == "stream":
         return _describe_storage(first)
-    origins = {name for name in _list_origins(first) if all(name in _list_origins(c) for c in channels)}
+    origins = set(_list_origins(first)).intersection(*map(_list_origins, channels))
     sent = [{n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels]
     senders, total = _list_clients(sent), sum(edge.count for edges in sent for edge in edges.values())
     if all(c.requests == c.sent > 0 for c in channels):

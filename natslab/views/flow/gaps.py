@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from natslab._util.subjects import covers
 from natslab._util.text import format_int
+from natslab.tape.ledger.stream import Stream
 from natslab.views.flow.state import Channel, State
 
 _SETTLE_TIME = 1.0  # seconds after which a message's receipt is no longer expected
@@ -17,10 +18,11 @@ def has_unknown_sender(state: State, channel: Channel) -> bool:
     return bool(stream and stream.messages > channel.sent and not (channel.origin or state.since))
 
 
-def describe_removals(channel: Channel) -> str:
-    """Return all reasons for which messages have left a stream; "" if none has."""
-    several = f" ({len(channel.removals)} causes)" * (len(channel.removals) > 1)  # the list may be cut short
-    return f"removed{several}: {', '.join(channel.removals)}" if channel.removals else ""
+def describe_removals(stream: Stream) -> str:
+    """Return all reasons for which messages have left a stream; "" if none is known to have."""
+    reasons = [why or "cause unknown" for why in stream.removals]
+    several = f" ({len(reasons)} causes)" * (len(reasons) > 1)  # the text may be cut short
+    return f"removed{several}: {', '.join(reasons)}" if reasons else ""
 
 
 def list_gaps(state: State, channel: Channel, has_belt: bool) -> list[str]:
@@ -37,8 +39,8 @@ def list_gaps(state: State, channel: Channel, has_belt: bool) -> list[str]:
         lines.append(f"predecessor got {format_int(channel.earlier)}")
     if is_settled and has_unknown_sender(state, channel):
         lines.append("some senders unknown" if channel.senders else "sender unknown")
-    if stream and channel.removals and not channel.is_bucket and (stream.messages or not has_belt):
-        lines.append("some " * bool(stream.messages) + describe_removals(channel))
+    if stream and stream.removed and not channel.is_bucket and (stream.messages or not has_belt):
+        lines.append("some " * bool(stream.messages) + describe_removals(stream))
     return lines
 
 

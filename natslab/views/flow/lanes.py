@@ -40,7 +40,7 @@ from natslab.views.flow.plan import (
     shows_replicas,
 )
 from natslab.views.flow.rows import build_rows, select_channels
-from natslab.views.flow.state import Channel, Client, Edge, Options, State
+from natslab.views.flow.state import DEAD, Channel, Client, Edge, Options, State
 
 COMPACT_HEAD = 26.0  # height of the name in a box without dots
 _WIDE = (16, 176), (286, 322), (690, 194)
@@ -306,7 +306,7 @@ class _Side:
             is_worker = client.reports_work or any(client.sources.values())
             part.is_compact = not ((is_alone and has_seats) or is_worker)
         if part.is_compact:
-            part.lines += [(client.status, "w6", "")] * (client.status in ("crashed", "frozen"))
+            part.lines += [(client.status, "w6", "")] * (client.status in (*DEAD, "frozen"))
             part.box.h = COMPACT_HEAD + SMALL_LINE * len(part.lines)
             first, pitch, part.box.port = 28.0, SMALL_LINE, min(part.box.h / 2, 27)
         else:

@@ -6,7 +6,7 @@ import msgspec
 
 from natslab.tape.ledger.records import Consumer
 from natslab.views.flow.labels import TextLine
-from natslab.views.flow.state import Channel, Client, Options
+from natslab.views.flow.state import DEAD, Channel, Client, Options
 
 TOP = 116.0
 HEAD = 40.0  # height of a client's first row
@@ -68,7 +68,7 @@ class Part(msgspec.Struct):
 
     def add_footer(self, options: Options) -> None:
         """Extend its box by the room for buttons. That room stays after a crash, so that nothing moves."""
-        is_kept = self.is_connected or self.status == "crashed" or options.is_live_system
+        is_kept = self.is_connected or self.status in DEAD or options.is_live_system
         if options.button_slot[0] and self.takes_buttons and is_kept:
             self.footer = options.button_slot[1] + BUTTON_MARGIN
             self.box.h += self.footer

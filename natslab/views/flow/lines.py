@@ -17,7 +17,7 @@ from natslab.views.flow.dots import CORE_LEG_TIME, RADIUS, STREAM_LEG_TIME, form
 from natslab.views.flow.hub import locate_drop
 from natslab.views.flow.lanes import is_subscribed
 from natslab.views.flow.layout import HEAD, Box, Part, Plan, Row
-from natslab.views.flow.state import BLUR_RATE, Channel, Client, State, Trip
+from natslab.views.flow.state import BLUR_RATE, DEAD, Channel, Client, State, Trip
 
 _HOP = 22.0  # height at which a travelling dot leaves the numbers below it legible
 _SENDER_LEGS = ("send", "answer", "drop")
@@ -58,7 +58,7 @@ def _choose_style(state: State, client: Client, row: Row, is_sender: bool) -> st
     """Return the style of the line between a client and a row; "" if there is none."""
     channel = row.channel
     has_traffic = client.name in (channel.senders if is_sender else channel.receivers)
-    if has_traffic and client.status == "crashed":
+    if has_traffic and client.status in DEAD:
         return "crashed"
     if is_sender or channel.kind == "stream" or client.status:
         return "active" if has_traffic else ""
@@ -186,7 +186,7 @@ def draw_flights(state: State, plan: Plan) -> Iterator[Flight]:
         if target is not None and (end in part.ports or not plan.has_lanes):
             line = _route(plan, part, end, target, is_sender)
             flight = _draw_flight(state, plan, key, trip, *_route_trip(state, plan, trip, part, row, line))
-            if trip.kind in ("deliver", "answer") and state.clients[trip.client].status == "crashed":
+            if trip.kind in ("deliver", "answer") and state.clients[trip.client].status in DEAD:
                 # It arrived before the crash. If it were left out, the renderer would finish its travel.
                 flight.r, flight.sign, flight.label, flight.title = 0, "", "", ""
             yield flight

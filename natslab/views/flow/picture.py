@@ -18,9 +18,12 @@ SOURCES = "reported by the clients and servers"
 SIMPLE = WIDE_SIMPLE = True
 
 
-def draw(state: State, options: Options = DEFAULTS) -> Scene:
-    """Return the picture: senders, servers and receivers, and the messages between them."""
-    scene = blank_scene(state, "flow", TITLE, SOURCES, *describe(state, options))
+def draw(state: State, options: Options = DEFAULTS, text: tuple[str, str] | None = None) -> Scene:
+    """Return the picture: senders, servers and receivers, and the messages between them.
+
+    `text` replaces the view's own headline and note.
+    """
+    scene = blank_scene(state, "flow", TITLE, SOURCES, *(text or describe(state, options)))
     scene.width = state.width
     if state.is_attached:
         return scene

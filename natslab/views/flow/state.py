@@ -13,23 +13,24 @@ from natslab._util.subjects import matches
 from natslab.drawing.scene import RECENTLY
 from natslab.tape.ledger.records import Ledger
 from natslab.tape.observations.context import remember
-from natslab.tape.observations.observation import is_user
 from natslab.tape.work import Job, Worker
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState
 from natslab.views._unobserved import Unobserved
 from natslab.views.raft.state import State as RaftState
 
-MAX_CLIENTS = 200
+MAX_CLIENTS = 2_000
 MAX_MESSAGES = 200  # that later events can refer to
 MAX_BURST = 4_000
 MAX_TRIPS = 80
-MAX_INTERESTS = 30  # of one client
+MAX_INTERESTS = 30  # labels of one edge
+MAX_SOURCES = 1_000  # subscriptions, or consumers, of one client
 BLUR_RATE = 12  # messages a second on one line, above which it shows a rate instead of dots
 NEW_SCENE = 4  # new parts after which a notice is about an earlier experiment
 READING_TIME = 5.0  # seconds for which only a more important notice replaces another
 _QUIET_TIME = 2.0  # seconds without traffic after which the headline is about the latest message
 _SAME_BURST = 0.5  # seconds after a notice within which other messages belong to the same happening
+DEAD = ("killed", "crashed")
 FAILURES = ("dropped", "no responders", "timeout", "refused")
 _TRAFFIC = ("received", "requested", "replied", "stored", "delivered", "acked")
 
@@ -37,7 +38,7 @@ _TRAFFIC = ("received", "requested", "replied", "stored", "delivered", "acked")
 NOTABLE = {
     "backlog": 1, "piling": 1, "full": 2, "outsider": 3, "overflow": 3,
     "dropped": 2, "uneven": 2, "timeout": 2, "no responders": 2, "refused": 2, "redelivered": 3,
-    "given up": 3, "elected": 3, "duplicate": 4, "stored twice": 4, "crashed": 5,
+    "given up": 3, "elected": 3, "duplicate": 4, "stored twice": 4, "crashed": 5, "killed": 5,
 }  # fmt: skip
 
 
@@ -46,9 +47,8 @@ class Options(msgspec.Struct, frozen=True):
 
     Attributes
     ----------
-    noun: the word for a message.
+    noun: the word for a message that the application has numbered.
     height: a constant height of the wide scene, as long as its parts fit; 0 for as high as needed.
-        Like `is_live_system`, it also chooses headlines that suit steady traffic.
     client_slot: the width and height to keep free in each receiver, as the rect `slot/client/NAME`.
     server_slot: the same in each of up to three servers, as `slot/server/NAME`.
     add_slot: whether to keep a row below the receivers, as `slot/add`, if it fits.
@@ -76,11 +76,6 @@ class Options(msgspec.Struct, frozen=True):
         has_slots = any((*self.client_slot, *self.server_slot, self.add_slot))
         return bool(self.height or has_slots or self.merge_receivers)
 
-    @property
-    def has_steady_traffic(self) -> bool:
-        """Whether the page shows a system that sends messages by itself."""
-        return bool(self.height or self.is_live_system)
-
 
 DEFAULTS = Options()
 
@@ -96,7 +91,8 @@ class Edge(msgspec.Struct, omit_defaults=True):
     t: float = 0.0  # tape seconds of its latest message
     labels: dict[str, int] = {}  # the count by subscription or consumer
     subjects: dict[str, int] = {}  # the count by subject or key, for a stream
-    origins: dict[str, bool] = {}  # the known senders of a receiver's core messages
+    origins: dict[str, bool] = {}  # the latest known senders of a receiver's core messages
+    is_received: bool = False  # one of a sender's core messages is known to have reached a receiver
     problems: dict[str, int] = {}  # the count of those that were, e.g., "not stored" or "redelivered"
     reply: str = ""  # the beginning of a receiver's latest reply
     account: str = ""  # the client's, if the channel is in another one
@@ -130,6 +126,7 @@ class Edge(msgspec.Struct, omit_defaults=True):
         self.count += other.count
         self.shared += other.shared
         self.is_partial |= other.is_partial
+        self.is_received |= other.is_received
         self.replies += other.replies
         self.subscriptions = max(self.subscriptions, other.subscriptions)
         if other.t >= self.t:
@@ -167,7 +164,6 @@ class Channel(msgspec.Struct, omit_defaults=True):
     queue: str = ""  # the latest queue group that received from it
     origin: str = ""  # such as "mirror of ORDERS"
     numbers: dict[int, int] = {}  # stream sequence -> the application's number
-    removals: dict[str, bool] = {}  # the reasons for which messages have left the stream
     markers: dict[int, bool] = {}  # the sequences that mark a key as deleted
     originals: dict[str, int] = {}  # first attempt -> the sequence of its first copy
     copies: dict[int, bool] = {}  # the sequences whose number was stored before
@@ -260,7 +256,7 @@ class Client(Worker[Item]):
     server: str = ""
     earlier_server: str = ""  # from which it last moved
     is_throttled: bool = False  # some of its reads of keys may not be on the tape
-    status: str = ""  # "" while connected; or crashed, exited, disconnected, frozen
+    status: str = ""  # "" while connected; or killed, crashed, exited, disconnected, frozen
     left: float = -1.0  # tape seconds at which it last left; negative if never
     is_external: bool = False
     received: int = 0
@@ -284,11 +280,11 @@ class Client(Worker[Item]):
         self.patterns = {each.text: each.queue for each in self.interests.values() if each.is_open}
         self.consumers = {name: used for name, used in self.consumers.items() if used > self.left}
         if consumer:
-            remember(self.consumers, consumer, t, MAX_INTERESTS)
+            remember(self.consumers, consumer, t, MAX_SOURCES)
 
     def list_unused(self) -> list[Interest]:
         """Return its subscriptions that have received nothing: the open ones, or all of an ended program."""
-        has_ended = self.status in ("exited", "crashed")
+        has_ended = self.status in (*DEAD, "exited")
         return [i for i in self.interests.values() if not i.count and (i.is_open or (has_ended and i.since))]
 
 
@@ -323,11 +319,6 @@ class News(msgspec.Struct, omit_defaults=True):
     era: int = 0
     is_isolated: bool = False  # no other traffic surrounded it, as when commands are typed
 
-    @property
-    def is_failed_command(self) -> bool:
-        """Whether it is about a message that the user typed, and that has failed."""
-        return self.kind in FAILURES and is_user(self.client)
-
 
 class State(ViewState, kw_only=True):
     """A lab as a system; `of` selects streams, buckets, subjects or clients."""
@@ -344,13 +335,14 @@ class State(ViewState, kw_only=True):
     trips: dict[str, Trip] = {}
     numbered: int = 0  # core messages so far
     era: int = 0  # advances with each new part; unlike a time, it does not reorder parts that are all busy
+    has_numbers: bool = False  # the application numbers its messages, so others get no number
+    has_queue_groups: bool = False
     has_forgotten: bool = False  # some clients
     since: float = 0.0  # tape seconds before which traffic is left out
     first_era: int = 0  # the era that began then; 0 until then
     is_partial: bool = False  # set by the player: the tape has discarded events that are not counted
     latest: News = msgspec.field(default_factory=News)
     notice: News = msgspec.field(default_factory=News)
-    failed_command: News | None = None  # until the user's next message, a crash or a server's change
     consumers: Consumers = msgspec.field(default_factory=Consumers)
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     raft: RaftState = msgspec.field(default_factory=RaftState)
@@ -360,12 +352,12 @@ class State(ViewState, kw_only=True):
         if name not in self.clients:
             if len(self.clients) >= MAX_CLIENTS:
                 gone = next((c for c in self.clients.values() if c.status), None)
-                old = self.clients.pop(gone.name if gone else next(reversed(self.clients)))
+                old = self.clients.pop((gone or min(self.clients.values(), key=lambda c: c.era)).name)
                 self.has_forgotten |= bool(old.sender_rank or old.receiver_rank)
                 for channel in self.channels.values():
                     for edges in (channel.senders, channel.receivers):
                         if edge := edges.pop(old.name, None):
-                            edges.setdefault("", Edge()).count += edge.count
+                            edges.setdefault("", Edge()).merge(edge)
             self.clients[name] = Client(name)
         return self.clients[name]
 
@@ -384,12 +376,6 @@ class State(ViewState, kw_only=True):
             client.receiver_rank = self.era = self.era + 1
         client.era = self.era
         return client
-
-    def begin_publish(self, name: str) -> None:
-        """Record that a client publishes, which outdates its failed command if it is the user's."""
-        self.ensure_sender(name)
-        if is_user(name):
-            self.failed_command = None
 
     def add_message(self, message: Message) -> None:
         """Remember a message. A burst stays for a second, because its receipts may come after its end."""
@@ -425,17 +411,13 @@ class State(ViewState, kw_only=True):
         if self.era - self.notice.era >= NEW_SCENE or self.is_notice_overtaken():
             self.notice = News()
         news.era = self.era
-        if news.is_failed_command:
-            self.failed_command = news
-        elif news.kind in ("crashed", "server"):
-            self.failed_command = None
         news.is_isolated = self.latest.kind not in _TRAFFIC or news.t - self.latest.t >= _QUIET_TIME
         if news.kind in _TRAFFIC and news.t - self.notice.t <= _SAME_BURST:
             self.notice.is_isolated = False
         self.latest, old = news, self.notice
         if rank := NOTABLE.get(news.kind):
-            is_sequel = (old.kind, news.kind, old.number) == ("crashed", "redelivered", news.number)
-            is_urgent = rank > NOTABLE.get(old.kind, 0) or news.kind == "crashed" or is_sequel
+            is_sequel = old.kind in DEAD and (news.kind, news.number) == ("redelivered", old.number)
+            is_urgent = rank > NOTABLE.get(old.kind, 0) or news.kind in DEAD or is_sequel
             if (old.kind, old.subject) == (news.kind, news.subject) and news.kind == "dropped":
                 news.count, is_urgent = 2, True  # its text no longer changes
             is_urgent |= (old.kind, old.client) == (news.kind, news.client) and news.kind == "overflow"

@@ -35,6 +35,7 @@ from natslab.views.flow.state import (
     BLUR_RATE,
     MAX_INTERESTS,
     MAX_MESSAGES,
+    MAX_SOURCES,
     MAX_TRIPS,
     Channel,
     Edge,
@@ -65,16 +66,16 @@ def on_publish(state: State, event: Pub) -> None:
     message = Message(
         event.id, event.client, subject, event.t, number, first, bool(number), is_traced=event.traced
     )
-    message.checksum = zlib.crc32(event.payload)
+    message.checksum, state.has_numbers = zlib.crc32(event.payload), state.has_numbers or bool(number)
     state.add_message(message)
-    state.begin_publish(event.client)
+    state.ensure_sender(event.client)
     if stream := find_stream(state, event.client, subject):
         _send_to_stream(state, message, stream)
         return
     if event.reply:
         remember(state.requests, event.reply, event.id, MAX_HELD)
         message.is_request = is_inbox(state, event.reply)  # other replies have a lane of their own
-    if not number:
+    if not state.has_numbers:
         message.number = state.numbered = state.numbered + 1
     _send_to_subject(state, message)
 
@@ -265,7 +266,7 @@ def _count_interest(state: State, name: str, key: str, text: str, queue: str, co
     client, closed = state.ensure_receiver(name), f"{text} {queue}"
     client.received += count
     interest = client.interests.get(key) or client.interests.get(closed)
-    (interest or remember(client.interests, closed, Interest(text, queue), MAX_INTERESTS)).count += count
+    (interest or remember(client.interests, closed, Interest(text, queue), MAX_SOURCES)).count += count
 
 
 def _count_subscriptions(state: State, name: str, edge: Edge, pattern: str) -> None:
@@ -288,6 +289,8 @@ def _deliver(state: State, event: Recv | Hop, key: str, message: Message) -> Non
     message.is_received = True
     if message.client:
         remember(edge.origins, message.client, True, MAX_INTERESTS)
+        if sent := channel.senders.get(message.client):
+            sent.is_received = True
     channel.stream = message.stream or channel.stream
     name = f"deliver/{message.id or client.received}/{client.name}"
     trip = Trip("deliver", client.name, key, event.t, message.id, message.number, after=f"send/{message.id}")
@@ -323,7 +326,7 @@ def on_many(state: State, event: Many) -> None:
     if is_plumbing(state, event.subject):
         return
     if event.way == "pub":
-        state.begin_publish(event.client)
+        state.ensure_sender(event.client)
         stream = find_stream(state, event.client, event.subject)
         key = "" if stream else ensure_subject(state, event.client, event.subject)
         _count_sent(
@@ -467,8 +470,8 @@ def _report_backlog(state: State, event: Store) -> bool:
         or (waiting := state.ledger.count_undelivered(consumer)) < BACKLOG
     ):
         return False
-    has_hit_limit = ensure_stream(state, event.stream).removals.keys() & {"max_msgs", "max_bytes"}
-    is_full = has_hit_limit and state.ledger.ensure_stream(event.stream).messages - waiting < BACKLOG
+    record = state.ledger.streams[event.stream]
+    is_full = record.drops.keys() & {"max_msgs", "max_bytes"} and record.messages - waiting < BACKLOG
     state.report(News("full" if is_full else "backlog", event.t, subject=event.stream, other=consumer.name))
     return True
 
@@ -536,7 +539,7 @@ def retire_consumer(state: State, stream: str, name: str) -> None:
 def _count_consumer(channel: Channel, edge: Edge, consumer: str, count: int) -> None:
     """Add to the messages that a stream's receiver got from a consumer. A bucket's are not drawn."""
     if not channel.is_bucket:
-        remember(edge.consumers, consumer, edge.consumers.get(consumer, 0) + count, MAX_INTERESTS)
+        remember(edge.consumers, consumer, edge.consumers.get(consumer, 0) + count, MAX_SOURCES)
 
 
 def _name_delivery(event: Deliver | Ack) -> str:
