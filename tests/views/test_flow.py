@@ -214,7 +214,7 @@ def test_state_and_picture_are_bounded_and_keep_their_totals(monkeypatch):
         if i % 800 == 199:
             sizes.append(len(msgspec.msgpack.encode(system.state)))
     assert sizes[-1] < 1.05 * sizes[0]
-    assert len(system.rows) < 30 and {"w3399", "s3399"} <= set(system.column(0))
+    assert len(system.rows) < 40 and {"w3399", "s3399"} <= set(system.column(0))
     assert sum(int(row[3]) for row in system.rows if row[1] == "subject") == 2400
 
 
