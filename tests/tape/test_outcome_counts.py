@@ -1,5 +1,6 @@
 """A consumer's counts of outcomes do not depend on how many messages the ledger tracks, and guess no ack."""
 
+import itertools
 import random
 from collections import Counter
 
@@ -181,3 +182,19 @@ def test_a_redelivery_is_possible_once_an_ack_wait_can_have_ended(seconds, may_r
     announcements.apply_report(info | {"delivered": {"consumer_seq": 5}}, 1_000 + seconds, 1_000 + seconds)
     assert announcements.take_news(are_acks_missed=True) == {"terms": [], "may_redeliver": may_redeliver}
     assert announcements.take_news(are_acks_missed=True) is None
+
+
+@pytest.mark.parametrize("order", itertools.permutations(range(3)))
+def test_a_burst_in_memory_ends_with_the_servers_count_in_any_order(order):
+    story = Story(900, stream={"storage": "memory"})
+    story.deliver(*range(1, 201))
+    story.report(0, 900, 900)
+    names = {"stream": "ORDERS", "consumer": "billing"}
+    steps = [
+        lambda: announce(story, *range(1, 901, 3)),
+        lambda: story.report(2, 900, 300),
+        lambda: [story.emit(Snap(what="pending", data=names | {"singly": each})) for each in (False, True)],
+    ]
+    for i in order:
+        steps[i]()
+    assert (story.totals.ack_pending, story.totals.terminated, story.totals.acked) == (300, 300, 300)

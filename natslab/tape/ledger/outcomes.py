@@ -25,7 +25,8 @@ class Outcomes(NamedTuple):
     ----------
     deliveries: the server's count of deliveries, including redeliveries.
     redeliveries: how many of those repeated a message. Unless `is_exact`, there were at least so many.
-    acked: the messages that were acked or, with the ack policy "none", needed no ack.
+    acked: the messages that were acked or, with the ack policy "none", needed no ack. Some of the
+        `unknown` ones may have been acked too.
     terminated: the messages that a client terminated.
     exhausted: the messages that reached max_deliver.
     removed: the delivered messages that left the stream without an ack.

@@ -144,6 +144,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     is_unconfirmed: bool = False  # no current report has followed its leader's restart or election
     has_rolled_back: bool = False
     is_fast: bool = False  # not every delivery and ack has an event
+    was_fast: bool = False  # now or earlier, so a pending cell may have missed its ack
     is_covered: bool = True  # by its ledger's `of`
     # The evidence for `count_outcomes`, since its creation or latest reset:
     retired: dict[str, int] = {}  # outcome -> number of messages that have it, but no cell

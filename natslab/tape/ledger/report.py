@@ -17,6 +17,7 @@ from natslab.tape.ledger.records import (
     Ledger,
 )
 from natslab.tape.ledger.settle import (
+    ANNOUNCED,
     ack_preceding,
     add_cell,
     create_consumer,
@@ -286,8 +287,8 @@ def _reconstruct(ledger: Ledger, consumer: Consumer, t: float) -> None:
             if (new := add_cell(ledger, consumer, seq)) is not None:
                 new.t, new.guessed = t, True
                 set_state(consumer, new, "flight")
-    if is_current and (consumer.is_fast or consumer.accounted < consumer.dseq):
-        if consumer.is_fast and consumer.pending > consumer.reported["pending"]:  # some were acked unseen
+    if is_current and (consumer.was_fast or consumer.accounted < consumer.dseq):
+        if consumer.was_fast and consumer.pending > consumer.reported["pending"]:  # some were acked unseen
             _unlist_pending(consumer, 0)
             consumer.runs = []
         consumer.unlisted = max(0, consumer.reported["pending"] - consumer.pending)
@@ -326,8 +327,11 @@ def _on_file_report(ledger: Ledger, event: Snap, report: StateFile) -> None:
         return
     consumer = ensure_consumer(ledger, stream, name)
     consumer.is_fast = not report.singly
-    if report.floor is None:
-        return  # it has no state file
+    consumer.was_fast |= consumer.is_fast
+    if report.floor is None:  # it has no state file
+        if report.singly and consumer.was_fast and consumer.reported and consumer.file_read_at < 0:
+            _reconstruct(ledger, consumer, max(event.t, consumer.changed))  # a poll has just confirmed it
+        return
     _set_leader(consumer, event.place)
     dseq, delivered = report.delivered
     _set_position(ledger, consumer, event.t, dseq, delivered, report.floor[1])
@@ -493,6 +497,7 @@ def _on_announcements(ledger: Ledger, event: Snap, report: Announcements) -> Non
     for seq, attempt, reason in report.terms:
         term = Ack(
             t=event.t,
+            source=ANNOUNCED,
             stream=consumer.stream,
             consumer=consumer.name,
             seq=seq,
@@ -505,6 +510,9 @@ def _on_announcements(ledger: Ledger, event: Snap, report: Announcements) -> Non
         record_ack(ledger, consumer, term)
         if not term.removed:
             ledger.entries.append(Entry("term", consumer.stream, consumer.name, seq, None, attempt, reason))
+    if consumer.file_read_at < 0 and consumer.reported_at >= consumer.changed and consumer.unlisted:
+        # The latest report may have counted these terms already; if not, another one follows.
+        consumer.unlisted += max(0, consumer.reported["pending"] - consumer.pending)
 
 
 def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:

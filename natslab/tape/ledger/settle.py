@@ -21,6 +21,8 @@ from natslab.tape.ledger.records import (
     Ledger,
 )
 
+ANNOUNCED = "announced"  # the source of an Ack that stands for a term in such a Snap
+
 _END = {"ack": "acked", "nak": "nak", "term": "terminated", "expired": "expired"}
 _END |= {"exhausted": "exhausted", "wpi": "flight"}
 _EVICTED = 16  # cells evicted at a time
@@ -90,7 +92,8 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
         counted = consumer.runs and consumer.awaits_ack(event.seq)
         if counted or (stale and consumer.unlisted and event.seq > consumer.horizon):
             return
-        if consumer.unlisted and consumer.file_read_at < 0 and event.cseq <= consumer.reported_consumer_seq:
+        is_reported = event.cseq <= consumer.reported_consumer_seq and event.t > consumer.reported_at
+        if consumer.unlisted and consumer.file_read_at < 0 and is_reported:
             consumer.unlisted -= 1  # the report has counted it
         cell = add_cell(ledger, consumer, event.seq)
         if cell is None:
@@ -154,7 +157,7 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
     seen to finish is left alone, except that an exhaustion overrides anything but a term.
     """
     end = "removed" if event.removed else _END[event.verb]
-    cell = consumer.cells.get(event.seq) or _add_answered_cell(ledger, consumer, event.seq, end)
+    cell = consumer.cells.get(event.seq) or _add_answered_cell(ledger, consumer, event, end)
     if cell is None:
         return
     if not cell.waits and not cell.guessed and not (event.verb == "exhausted" and cell.state != "terminated"):
@@ -189,16 +192,19 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
         _advance_floor(consumer)
 
 
-def _add_answered_cell(ledger: Ledger, consumer: Consumer, seq: int, end: str) -> Cell | None:
+def _add_answered_cell(ledger: Ledger, consumer: Consumer, event: Ack, end: str) -> Cell | None:
     """Take a message without a cell that has reached the state `end` out of the pending ones.
 
     Return a new cell for it, unless it is acked or there is no room. Its outcome is then only counted.
     """
     if end in WAITING or consumer.ack == "none":
         return None
-    was_pending = _remove_from_runs(consumer, seq)
+    seq = event.seq
+    # An announced term has no time of its own, so only the next report may change `unlisted`.
+    was_pending = _remove_from_runs(consumer, seq) or event.source == ANNOUNCED
+    is_unreported = event.t > max(consumer.reported_at, consumer.file_read_at)
     if not was_pending and consumer.unlisted and consumer.horizon < seq <= consumer.delivered:
-        was_pending, consumer.unlisted = True, consumer.unlisted - 1
+        was_pending, consumer.unlisted = True, consumer.unlisted - is_unreported
     if not was_pending and (end == "acked" or is_counted(ledger, consumer, seq)):
         return None
     if end == "acked" or (cell := add_cell(ledger, consumer, seq)) is None:

@@ -25,7 +25,9 @@ def blocking_seqs(consumer: Consumer) -> list[int]:
 @per_render
 def count_acked_ahead(consumer: Consumer) -> int:
     """Return the number of messages above the ack floor that are already acked."""
-    return sum(1 for s, c in consumer.cells.items() if s > consumer.floor and c.state == "acked")
+    return sum(
+        1 for s, c in consumer.cells.items() if s > consumer.floor and consumer.certain_state(c) == "acked"
+    )
 
 
 @per_render

@@ -128,9 +128,10 @@ def legend(state: State, plan: Plan) -> list[Legend]:
                 naks += sum(a.end == "nak" and a.n < cell.attempt for a in cell.attempts)
     # Earlier attempts are triangles too, so they need an entry even if no retry is pending.
     retry = sum(t.retry for t in totals) - spent or naks or inferred
+    acked = "acked" + ", at least" * any(t.unknown for t in totals)
     unknown = "no longer pending" + ", at most" * any(t.unknown and not t.is_exact for t in totals)
     entries = [
-        Legend("done fill", "tick", "acked", sum(t.acked for t in totals)),
+        Legend("done fill", "tick", acked, sum(t.acked for t in totals)),
         Legend("flight fill", "half", "ack pending", sum(t.flight for t in totals)),
         Legend("retry fill", "triangle", "nak or timeout", retry),
         Legend("dead fill", "cross", "terminated", sum(t.terminated for t in totals)),

@@ -131,7 +131,7 @@ class _Canvas:
         self.lanes = Lanes(state, plan) if plan else None
         self.pen, self.top, self.right = Pen(), TOPS[state.width], state.width - LEFT
         self.flights: list[Flight] = []
-        self.last = max([stream.last, *(c.delivered for c in consumers)])
+        self.last = stream.last  # a reset can move a consumer beyond it
         size = min(MAX_MESSAGES, int((self.right - LEFT) / (text_width(str(self.last), "t12") + 11)))
         # The window begins just before the oldest message that the consumer has not finished.
         start = stream.first

@@ -374,7 +374,8 @@ def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) 
         (totals.exhausted, "reached max_deliver"),
     ):
         if count:
-            parts.append(f"{format_int(count)} {name}")
+            is_lower_bound = totals.unknown > 0 and name.startswith("acked")
+            parts.append(f"{'at least ' * is_lower_bound}{format_int(count)} {name}")
     if totals.unknown:
         parts.append(f"{'at most ' * (not totals.is_exact)}{format_int(totals.unknown)} no longer pending")
     if consumer.resumes and consumer.dseq:
