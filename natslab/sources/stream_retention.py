@@ -58,10 +58,11 @@ class Consumer:
         filters = report.config.filters or [">"]
         if not self.filters or self.filters[-1][1] != filters:
             self.filters = [*self.filters[-20:], (at if self.filters else 0.0, filters)]
+        # Only where it starts: later, purges and limits move its position too.
+        if self.report is None and not report.delivered.consumer_seq and not self.seen[0]:
+            self.floor = report.delivered.stream_seq
         self.report, self.ack_policy = report, report.config.ack_policy
         self._reports.append((at, report))
-        if not report.delivered.consumer_seq and not self.seen[0]:
-            self.floor = report.delivered.stream_seq
 
     def start_over(self) -> None:
         """Forget its deliveries and acks, after a reset or a crash."""

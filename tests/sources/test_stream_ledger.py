@@ -298,3 +298,14 @@ def test_unseen_message_went_with_a_consumer_only_if_that_wanted_it(subject, why
     story.assume(2)
     story.delete_consumer()
     assert story.rest(3, 0) == {why: 2}
+
+
+def test_purge_that_moves_a_consumer_does_not_make_another_ones_ack_the_last():
+    story = Story(retention="interest")
+    for name in "cd":
+        story.consumer(name)
+    story.store("aaa")
+    story.ack(1, "c")
+    story.purge(2, keep=1)
+    story.consumer("d", delivered=(0, 2))
+    assert story.rest(3, 1) == {"purged": 2}
