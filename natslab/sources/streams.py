@@ -330,7 +330,7 @@ class StreamSource:
     ) -> TrackedStream:
         """Start tracking a stream that was created at tape time `since`, from the sequence after `last`.
 
-        The events that have waited for it are applied. `account` is "" if an audit has described the stream.
+        `account` is "" if an audit has described the stream.
         """
         is_audited = not account or account in self._fleet.accounts.application_accounts
         tracked = self._streams[name] = TrackedStream(

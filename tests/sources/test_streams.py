@@ -16,6 +16,8 @@ from natslab import Lab
 from natslab.loop import run
 from natslab.sources.ack_subject import Attempt
 from natslab.sources.stream_files import MESSAGE, BlockReader, decode_message
+from natslab.sources.stream_retention import Cause
+from natslab.tape.causes import REPORT_LAG
 from natslab.tape.event import Deliver, Drop, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
@@ -563,10 +565,11 @@ def test_publishes_without_a_pub_ack_are_measured_with_their_headers() -> None:
             js = client.jetstream()
             await make(js, retention="workqueue", max_msgs=5, max_bytes=1000, storage="memory")
             assert await w.jetstream()
-            for _ in range(10):
-                await client.publish("s.a", b"x", headers={"Note": "n" * 300})
-            while (state := (await js.stream_info(S)).state).last_seq < 10:
-                await asyncio.sleep(0.01)
+            async with w.monitor._lock:  # a report that overtakes them by a second would end the matching
+                for _ in range(10):
+                    await client.publish("s.a", b"x", headers={"Note": "n" * 300})
+                while (state := (await js.stream_info(S)).state).last_seq < 10:
+                    await asyncio.sleep(0.01)
             assert await count_causes(w) == {"max_bytes": 8}
             assert w.streams._streams[S].ledger.contents.bytes == state.bytes
 
@@ -600,3 +603,20 @@ def test_stream_of_an_account_from_the_configuration_is_reported() -> None:
         lab.settle(TIMEOUT)
         stores = [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
         assert [(store.stream, store.payload) for store in stores] == [("SALES@SHOP", b"tea")]
+
+
+@pytest.mark.slow
+def test_report_is_repeated_when_it_disproves_a_drop() -> None:
+    async def go() -> None:
+        async with watching() as w:
+            js = (await w.connect("a")).jetstream()
+            await make(js, storage="memory")
+            await put(js, "s.1", "s.2")
+            await agree(w, js)
+            w.streams._streams[S].ledger.vacate(1, 1, 0.0, Cause("max_msgs", 1.0, 2))
+            await until(lambda: w.all(Drop))
+            assert await w.jetstream(TIMEOUT)
+            report = w.all(Snap, what="stream")[-1]
+            assert report.t > w.all(Drop)[0].t + REPORT_LAG and report.data["state"]["messages"] == 2
+
+    run(go())
