@@ -36,7 +36,7 @@ class Rules(NamedTuple):
     allows_ttl: bool
     allows_rollup: bool
     allows_schedules: bool
-    leaves_markers: bool
+    marker_ttl: float  # seconds; 0 if it leaves no delete markers
     is_mirror: bool
 
     @classmethod
@@ -60,7 +60,7 @@ class Rules(NamedTuple):
             bool(config.get("allow_msg_ttl")),
             bool(config.get("allow_rollup_hdrs")),
             bool(config.get("allow_msg_schedules")),
-            bool(config.get("subject_delete_marker_ttl")),
+            int(config.get("subject_delete_marker_ttl") or 0) / 1e9,
             bool(config.get("mirror")),
         )
 
@@ -253,7 +253,7 @@ class Evidence:
         possible = {cause.why for cause in causes if not cause.at}
         if earliest and earliest.why in ("acked", "terminated", "no interest"):
             possible = set()  # the server sends a term of its own if a pending message leaves
-        elif earliest and earliest.why in EXPIRIES and self.rules.leaves_markers:
+        elif earliest and earliest.why in EXPIRIES and self.rules.marker_ttl:
             possible -= {"rollup", *LIMITS}  # by its own marker
         end = earliest.at + TIMER_DELAY * (earliest.why in EXPIRIES) if earliest else math.inf
         if any(purge.at < end for purge in purges):
@@ -300,7 +300,7 @@ class Evidence:
                     marker = next(
                         (each.by for each in self._rollups.get(run.subject, ()) if each.at >= at), 0
                     )
-                    by = marker if run.subject and rules.leaves_markers else 0
+                    by = marker if run.subject and rules.marker_ttl else 0
                     yield Cause("marker" if run.is_marker else why, at if is_due else 0.0, by)
 
     def _list_replacements(self, run: Run) -> Iterator[Cause]:

@@ -13,6 +13,8 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from natslab.sources.removal_causes import EXPIRIES, Evidence, Purge, Rules, Vacancy
 from natslab.sources.stream_contents import MAX_RUNS, Contents, Run
 from natslab.sources.stream_retention import Cause
@@ -114,6 +116,9 @@ class StreamLedger:
         evidence = self.evidence
         self._apply_updates(run.until)
         self._apply_purges(run.since)
+        rules = evidence.rules
+        if 0 < (run.ttl or 0) < rules.marker_ttl and rules.max_msgs_per_subject != 1 and not rules.is_mirror:
+            run = replace(run, ttl=rules.marker_ttl)  # the server raises a TTL to that of its markers
         self.contents.append(run)
         self.last = run.last
         if run.ttl is None:
@@ -134,7 +139,7 @@ class StreamLedger:
                 self._enforce_limits(run.subject, Cause("", run.until, run.last))
         self.contents.shrink()
 
-    def replace(self, subject: str, cause: Cause) -> None:
+    def roll_up(self, subject: str, cause: Cause) -> None:
         """Take out what the newest message replaces on a subject, or on all if that is ""."""
         self.evidence.note_rollup(subject, cause)
         seqs = [seq for seq in self.contents.subjects.get(subject, ()) if seq < cause.by]
@@ -305,9 +310,10 @@ class StreamLedger:
         self._applied = max(report, self._applied or report, key=lambda each: each.received)
         self._apply_updates(report.requested)
         self._apply_purges(report.requested)
-        self._apply_due(report.requested - RACE)
         noticed = len(self._noticed)
         self.vacate(0, report.first - 1 if report.messages else report.last, report.received)
+        if self._count_excess(report) > 0:
+            self._apply_due(report.requested - RACE)
         if self.list_removed is not None and self._count_excess(report) > 0:
             for span in self.list_removed():
                 self.vacate(span.start, min(report.last, span.stop - 1), report.received)

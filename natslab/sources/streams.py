@@ -492,6 +492,8 @@ class StreamSource:
             elif isinstance(event, Store):
                 tracked.add_pub_ack(event, self._publishes.pop(event.id, None))
             else:
+                if isinstance(event, Snap) and event.what == "stream":
+                    tracked.config = event.data["config"]
                 note_event(tracked.ledger, event, self._tape.started + event.t)
                 if isinstance(event, Snap) and deleted_consumer_stream(event):
                     key = name, str(event.data["consumer"])

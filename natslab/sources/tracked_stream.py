@@ -167,13 +167,13 @@ class TrackedStream:
         if headers:
             if rollup := headers.get("Nats-Rollup"):
                 if rollup != "sub" or run.subject:
-                    ledger.replace(
+                    ledger.roll_up(
                         run.subject if rollup == "sub" else "", Cause("rollup", run.until, run.last)
                     )
                 else:
                     ledger.evidence.unread = run.last
             if headers.get("Nats-Schedule-Next") == "purge" and (schedule := headers.get("Nats-Scheduler")):
-                ledger.replace(schedule, Cause("deleted", run.until, run.last))
+                ledger.roll_up(schedule, Cause("deleted", run.until, run.last))
 
     def _fill(self, last: int, until: float, *, is_gone: bool = False) -> None:
         """Add all sequences up to `last`, which existed by unix time `until`, whether announced or not.

@@ -207,7 +207,7 @@ def test_requests_whose_body_was_not_seen_explain_removals():
 
 def test_rollup_removes_its_subject():
     story = Story("aba", allow_rollup_hdrs=True)
-    story.ledger.replace("a", Cause("rollup", story.now, 3))
+    story.ledger.roll_up("a", Cause("rollup", story.now, 3))
     assert story.settle() == {1: ("rollup", 3)}
 
 
@@ -309,3 +309,10 @@ def test_purge_that_moves_a_consumer_does_not_make_another_ones_ack_the_last():
     story.purge(2, keep=1)
     story.consumer("d", delivered=(0, 2))
     assert story.rest(3, 1) == {"purged": 2}
+
+
+def test_ttl_that_the_server_raises_for_its_markers_does_not_run_out_early():
+    story = Story(allow_msg_ttl=True, subject_delete_marker_ttl=60 * NS, max_msgs_per_subject=2)
+    story.store("a", ttl=1.0)
+    story.store("bcd")
+    assert story.rest(1, 4) == {}
