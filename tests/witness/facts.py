@@ -106,6 +106,7 @@ class Facts:
         return self.info["state"]["messages"]
 
     def held_in_all(self):
+        require(self.records.report.streams.keys() == self.records.streams.keys())
         return sum(info["state"]["messages"] for info in self.records.report.streams.values())
 
     def held_on_subject(self):
@@ -129,7 +130,8 @@ class Facts:
         low, high = len(possible - others), len(possible)
         if cause == "purged" and "rollup" not in self.causes:
             low, high = self.record.purged if self.record.is_purge_exact else low, self.record.purged
-        return Range(0 if self.admits_ignorance else low, high)
+        is_split = self.record.was_edited and cause in ("max_msgs", "subject")  # into the old and new limit
+        return Range(0 if self.admits_ignorance or is_split else low, high)
 
     def first(self):
         return self.info["state"]["first_seq"]

@@ -110,6 +110,7 @@ class StreamRecord:
     config: dict
     domain: str = ""
     limits: set = field(default_factory=set)  # the names of all limits that it has ever had
+    was_edited: bool = False
     lowest_max_msgs: float = math.inf
     consumers: dict = field(default_factory=dict)  # name -> the latest consumer of that name
     former_consumers: list = field(default_factory=list)

@@ -228,6 +228,7 @@ class Runner:
             whole = stream.config | config
             if self.manage(by, f"STREAM.UPDATE.{name}", whole, "stream", "edit", name, "-f", config=whole):
                 stream.configure(config)
+                stream.was_edited = True
 
     def delete_stream(self, by, name):
         if stream := self.records.streams.get(name):

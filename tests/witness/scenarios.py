@@ -279,7 +279,7 @@ class Generator:
         self.add("add_bucket", name="CFG", flags=flags)
         for _ in range(self.random.randint(2, 10)):
             operation = self.pick("put", "put", "put", "put", "del", "purge")
-            key, count = self.pick("color", "size", "mode"), self.pick(1, 1, 2, 7)
+            key, count = self.pick("color", "weight", "mode"), self.pick(1, 1, 2, 7)
             self.add("write_key", by=self.client("pub"), bucket="CFG", key=key, op=operation, count=count)
         if self.chance(0.2):
             self.add(
