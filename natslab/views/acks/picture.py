@@ -138,7 +138,7 @@ def legend(state: State, plan: Plan) -> list[Legend]:
         Legend("dead fill", "square", "reached max_deliver", sum(t.exhausted for t in totals)),
         Legend("dead fill", "square", "nak of the last delivery", spent),
         Legend("line fill", "circle", "removed", sum(t.removed for t in totals)),
-        Legend("ink3 edge none", "ring", unknown, sum(t.unknown for t in totals)),
+        Legend("ink3 edge none dash", "ring", unknown, sum(t.unknown for t in totals)),
         Legend("stored edge none", "ring", "pending", sum(t.stored for t in totals)),
         Legend("retry fill inferred", "triangle", "≈ inferred", inferred),
     ]
