@@ -191,9 +191,6 @@ def _on_audit(context: Context, report: Advisory, t: float) -> Iterator[Observat
     if name := report.subject.partition(".API.STREAM.MSG.DELETE.")[2]:
         if isinstance(body := report.request, Request):
             remember(context.ensure_stream(name + account).deleters, body.seq, (client, not body.no_erase))
-    elif (name := report.subject.partition(".API.STREAM.PURGE.")[2]) and report.purged is not None:
-        stream = context.ensure_stream(name + account)
-        stream.purged = (stream.purged or 0) + report.purged
     elif request := _AUDITED.search(report.subject):
         name = request[2] + account
         kinds = "deleted" if request[1] == "DELETE" else "created,settings changed"

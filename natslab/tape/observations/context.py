@@ -67,7 +67,6 @@ class Stream(Asset, omit_defaults=True):
     resumed: int = 0  # the first sequence with a PubAck since the restore began
     has_restarted: bool = False  # its server, since the stream was last reported
     void_acks: dict[int, tuple[str, str]] = {}  # sequence -> the deleted consumer, and the client that acked
-    purged: int | None = None  # the messages that purges have reported, and no Drop has shown yet
 
     @property
     def origin(self) -> str:

@@ -264,18 +264,6 @@ def _explain_gap(context: Context, stream: Stream, first: int, last: int) -> tup
     return "filtered out" if origin and origin.messages >= origin.last >= last else "filtered or gone", ""
 
 
-def _count_purged(stream: Stream, event: Drop) -> int:
-    """Return how many of a purge's sequences were messages, and take them off the reported number.
-
-    A purge up to a sequence beyond the last skips the sequences between, which look like unseen messages.
-    """
-    if (reported := stream.purged) is None:
-        return event.count
-    stream.purged = max(0, reported - event.count)
-    unseen = max(0, max(event.seq, event.last) - stream.last)
-    return min(event.count, max(reported, event.count - unseen))
-
-
 def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
     """Observe that messages left a stream, or that a client dropped them."""
     why, last = event.why, max(event.seq, event.last)
@@ -293,12 +281,9 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         reason, evidence = _explain_gap(context, stream, event.seq, last)
         yield Observation("gap", event.stream, seqs=[(event.seq, last)], reason=reason, evidence=evidence)
         return
-    count = _count_purged(stream, event) if why == "purged" else event.count
-    if not count:
-        return
     stream.is_interrupted &= why != "purged"
-    seqs = [(event.seq, event.seq + count - 1)] if event.seq and event.count == last - event.seq + 1 else []
-    observation = Observation("removed", event.stream, "", {}, seqs, count)
+    seqs = [(event.seq, last)] if event.seq and event.count == last - event.seq + 1 else []
+    observation = Observation("removed", event.stream, "", {}, seqs, event.count)
     if why in ("acked", "terminated"):
         observation.evidence, observation.significance = why, ROUTINE
         why = str(stream.config.get("retention", ""))

@@ -23,6 +23,7 @@ COLLAPSED_UNITS = 3.4  # width of a collapsed column, in ordinary columns
 LEAD = 3  # removed messages still drawn on the left
 CARD = 414.0
 MAX_COLUMNS = 24
+MIN_COLUMNS = 8  # for the stored messages, if they have to be collapsed
 
 
 class Coords(NamedTuple):
@@ -100,6 +101,8 @@ def choose_columns(stream: Stream, max_columns: int, lead: int = LEAD) -> list[C
     if not stream.messages:
         return [Column("gone", s, s) for s in range(oldest - min(max_columns, span), oldest)]
     before = span if last - record.start < max_columns else min(lead, span)
+    if before + stream.messages > max_columns:  # stored messages come first
+        before = min(before, max(0, max_columns - MIN_COLUMNS))
     budget = max_columns - before
     seqs = list(stream.slots)
     kept = seqs[bisect.bisect(seqs, record.doubted) :]  # any of the earlier ones may be gone
