@@ -262,13 +262,16 @@ def test_a_remark_on_a_consumer_names_the_stream_and_the_subject():
     assert "stream S" in answer.sentence and "jobs.new" in answer.sentence
 
 
-@pytest.mark.parametrize("ranges", [[(1, 9)], [(1, 2), (3, 9)]])
-@pytest.mark.parametrize(("purged", "last"), [(0, 2), (2, 2), (4, 4), (9, 9), (None, 9)])
-def test_a_purge_beyond_the_last_sequence_removes_only_what_the_server_counted(ranges, purged, last):
-    audit = {"type": "api_audit", "subject": "$JS.API.STREAM.PURGE.S", "purged": purged}
-    drops = (Drop(stream="S", seq=a, last=b, count=b - a + 1, why="purged") for a, b in ranges)
-    (answer,) = explain(stream("S"), store("S", 1), store("S", 2), Snap(what="advisory", data=audit), *drops)
-    assert re.findall(r"\d+", answer.sentence) == ["1", str(last)]
+@pytest.mark.parametrize("why", ["skipped", "absent"])
+def test_sequences_that_a_purge_jumps_over_are_neither_stored_nor_removed(why):
+    drops = (
+        Drop(stream="S", seq=1, last=2, count=2, why="purged"),
+        Drop(stream="S", seq=3, last=9, count=7, why=why),
+    )
+    state = {"first_seq": 10, "last_seq": 9}
+    report = Snap(what="stream", data=stream("S").data | {"kept": "events", "state": state})
+    (answer,) = explain(stream("S"), store("S", 1), store("S", 2), *drops, report)
+    assert re.findall(r"\d+", answer.sentence) == ["1", "2"]
 
 
 DROPPING = """async def report(error): print(error); seen.set()
