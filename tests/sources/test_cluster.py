@@ -404,7 +404,7 @@ def test_kv_and_mirror_views_survive_step_downs(go: Group) -> None:
             "color": ["blue", "red", "green"],
             "size": ["9"],
         }
-        assert (bucket.messages, bucket.rev, bucket.reported_keys) == (4, 4, 2)
+        assert (bucket.messages, bucket.rev, bucket.count_keys()) == (4, 4, (2, True))
 
     soon(go.lab, check)
     told_once(go.lab, f"KV_{go.stream}")
