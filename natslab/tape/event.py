@@ -32,6 +32,9 @@ COPYING_CONSUMERS = ("JS_SRC_", "JS_MIRROR_")
 #: The Snap "leafz" lists so many subjects of a connection at most.
 MAX_LEAF_SUBJECTS = 100
 
+#: `Many.first` names so many subjects at most.
+MAX_BATCH_SAMPLES = 3
+
 #: Few programs wait fewer seconds for a reply. The protocol does not show their timeouts.
 SHORTEST_TIMEOUT = 0.2
 

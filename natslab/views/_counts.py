@@ -22,6 +22,10 @@ class Count(NamedTuple):
         """Return the number as text, such as "3" or, with the noun "message", "at least 3 messages"."""
         return "at least " * (not self.is_exact) + (pluralize(self.n, noun) if noun else format_int(self.n))
 
+    def abbreviate(self) -> str:
+        """Return the number as text for a narrow space, such as "3" or "≥3"."""
+        return "≥" * (not self.is_exact) + format_int(self.n)
+
 
 def list_some(names: list[str], limit: int) -> str:
     """Return up to `limit` names as a list in words, which ends with the number of the others."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from natslab.tape.event import Pub
+from natslab.tape.event import Pub, Recv
 from natslab.tape.observations import Observation, misses
-from natslab.why.history import History
+from natslab.why.history import History, Subscription
 
 
 def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
@@ -31,7 +31,7 @@ def explain_message(history: History, message: Pub) -> tuple[str, str] | None:
             each.closed,
             sub.t,
             sub.queue,
-            reached_limit=each.limit if each.limit <= each.received else 0,
+            reached_limit=each.limit if _had_reached_limit(history, each, message) else 0,
             is_denied=denials.get((sub.client, sub.subject), 0) > sub.n,
         )
         for each in history.subscriptions
@@ -48,3 +48,13 @@ def explain_message(history: History, message: Pub) -> tuple[str, str] | None:
     )
     miss = misses.explain_miss(undelivered, interests, streams)
     return (miss.topic, miss.cause) if miss else None
+
+
+def _had_reached_limit(history: History, subscription: Subscription, message: Pub) -> bool:
+    """Return whether a subscription has reached its limit without the messages published after `message`."""
+    sub, published = subscription.opened, history.published
+    if not (0 < subscription.limit <= subscription.received and sub.n < message.n < subscription.closed):
+        return 0 < subscription.limit <= subscription.received
+    own = (each for each in history.list_new(Recv) if (each.client, each.sid) == (sub.client, sub.sid))
+    ids = (each.id for each in own if sub.n < each.n < subscription.closed and each.id in published)
+    return subscription.received - sum(published[id].n > message.n for id in ids) >= subscription.limit

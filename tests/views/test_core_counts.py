@@ -4,13 +4,12 @@ import pytest
 
 from natslab._util.text import format_int
 from natslab.clients import meter
-from natslab.tape.event import Conn, Deliver, End, Hop, Many, Pub, Recv, Snap, Store, Sub
+from natslab.tape.event import MAX_BATCH_SAMPLES, Conn, Deliver, End, Hop, Many, Pub, Recv, Snap, Store, Sub
 from natslab.tape.observations import Story, observe
 from natslab.tape.observations.context import MAX_ENTRIES
 from natslab.views import journey, queue, requests, routing
 from natslab.views.queue.state import MAX_LANES, MAX_MESSAGES
 from natslab.views.requests.state import MAX_REPLIES, MAX_REQUESTS
-from natslab.views.routing.bursts import MAX_SAMPLES
 from natslab.views.routing.fold import MAX_IN_FLIGHT
 from natslab.views.routing.state import MAX_HOPS, MAX_SUBJECTS
 from natslab.views.routing.verdicts import select_shown
@@ -37,13 +36,9 @@ def store(run, seq, subject="jobs.a", client="shop", stream="JOBS"):
     return run.add(Store(id=id, client=client, stream=stream, subject=subject, seq=seq))
 
 
-def deliver(run, client, seqs, stream="JOBS", first_cseq=1, **fields):
-    for cseq, seq in enumerate(seqs, first_cseq):
-        run.add(
-            Deliver(
-                stream=stream, consumer="c", seq=seq, cseq=cseq, client=client, subject="jobs.a", **fields
-            )
-        )
+def deliver(run, client, seqs, stream="JOBS", first_cseq=1, consumer="c", **fields):
+    fields |= {"stream": stream, "consumer": consumer, "client": client, "subject": "jobs.a"}
+    run.add(*(Deliver(seq=seq, cseq=cseq, **fields) for cseq, seq in enumerate(seqs, first_cseq)))
     return run
 
 
@@ -79,6 +74,29 @@ def test_filtered_burst_leaves_out_other_messages_of_its_stream():
     assert (run.state.burst.count, run.state.burst.stored) == (4, {"JOBS": 3})
 
 
+def report_jobs(run, last):
+    return run.snap("jsz", {"streams": [{"name": "JOBS", "subjects": ["jobs.>"], "last_seq": last}]})
+
+
+def publish_plainly(run, subject, count):
+    return run.add(*(Pub(id=f"{subject}{n}", client="shop", subject=subject) for n in range(count)))
+
+
+def test_burst_without_pub_acks_is_not_credited_with_filtered_messages():
+    run = publish_plainly(report_jobs(Replay(routing, "jobs.a"), 0), "jobs.a", 9)
+    report_jobs(publish_plainly(run, "jobs.b", 5), 11)
+    assert run.state.burst.stored == {"JOBS": 6} and mentions(text_of(run), "at least 6")
+    assert report_jobs(run, 14).state.burst.stored == {"JOBS": 9} and "at least" not in text_of(run)
+    assert publish_plainly(run, "jobs.b", 5).state.burst.stored == {"JOBS": 9}
+
+
+def test_burst_without_pub_acks_is_not_credited_with_an_unobserved_clients_messages():
+    run = report_jobs(Replay(routing).add(Conn(client="cron")), 0)
+    report_jobs(publish_plainly(run, "jobs.a", 9), 12)
+    assert run.state.burst.stored == {} and mentions(routing.describe(run.state)[1], "JOBS", 12)
+    assert store(run, 13).state.burst.stored == {"JOBS": 1}
+
+
 def test_late_reader_gets_the_burst():
     run = Replay(routing).add(Sub(client="audit", sid=1, subject="jobs"))
     run.add(Many(client="shop", way="pub", subject="jobs", count=5000))
@@ -96,7 +114,7 @@ def test_subscribers_beyond_the_kept_hops_are_not_called_missed():
 
 
 def test_pooled_subjects_of_a_fast_publisher_are_no_subject():
-    assert MAX_SAMPLES == meter.MAX_SAMPLES
+    assert MAX_BATCH_SAMPLES == meter.MAX_SAMPLES
     run = Replay(routing).add(Many(client="shop", way="pub", subject=">", count=900, first=["a.1"]))
     assert (run.state.burst.subject, run.state.burst.has_several_subjects) == ("a.1", False)
     run.add(Many(client="shop", way="pub", subject=">", count=900, first=["a.1", "a.2", "a.3"]))
@@ -146,6 +164,16 @@ def test_recreated_consumer_is_another_consumer():
     assert list(recreate_consumer(queue).state.shares.values()) == [{"monday": 1}, {"tuesday": 1}]
     readers = verdicts(recreate_consumer(routing))
     assert readers["monday"].sub.life != readers["tuesday"].sub.life
+
+
+def test_messages_that_a_second_consumer_reads_much_later_are_handled_twice():
+    run, seqs = with_stream(queue), [seq for seq in range(1, 2 * MAX_MESSAGES) if seq % 100]
+    for name in ("c", "d", "e"):
+        seqs[:3] = reversed(seqs[:3])
+        deliver(run, name, seqs, consumer=name)
+    assert run.state.twice == run.state.publishers["JOBS"].count == len(seqs)
+    run.snap("stream", {"name": "JOBS", "gone": True})
+    assert not deliver(run, "f", [1], consumer="f").state.groups["f"].has_twin
 
 
 def test_consumer_total_includes_deliveries_to_unobserved_clients():

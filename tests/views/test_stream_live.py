@@ -385,4 +385,4 @@ def test_messages_lost_in_a_power_cut_are_shown_and_their_sequences_reused(
         monkeypatch.undo()
         rent = look()
         assert [slot.text for slot in rent.slots.values()] == ["synced"] * 5 + ["new"] * 4
-        assert (rent.messages, rent.came, rent.gap_reasons(), rent.removed) == (9, 12, {"lost": 3}, {})
+        assert (rent.messages, rent.came, rent.reasons, rent.removed) == (9, 12, {"lost": 3}, {})

@@ -66,6 +66,17 @@ def test_all_name_the_same_cause(topic, events):
     assert answer.cause.rpartition(": ")[2] in routing.describe(replay(routing, events))[1]
 
 
+def test_limit_that_a_later_message_reaches_is_no_cause():
+    later = [
+        Pub(id="next", client="shop", subject="orders"),
+        Recv(id="next", client="audit", sid=1, subject="orders"),
+    ]
+    earlier_miss = [*subscribe("orders", limit=1), *miss("orders"), *later]
+    assert "limit" not in {answer.topic for answer in explain(earlier_miss)}
+    late_receipt = [*subscribe("orders", limit=1), later[0], *miss("orders"), later[1]]
+    assert "limit" in {answer.topic for answer in explain(late_receipt)}
+
+
 def test_unrelated_subscriber_is_no_cause():
     events = [*subscribe("prices"), *miss("orders")]
     (answer,) = explain(events)

@@ -12,6 +12,7 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
 from natslab.drawing.shapes import cross, translate_path
 from natslab.views._contract import blank_scene
+from natslab.views._counts import Count
 from natslab.views.accounts import summary
 from natslab.views.accounts.state import Import, State, Stop, VisibleRows, select_rows
 
@@ -142,7 +143,7 @@ def _draw_stop(pen: Pen, plan: Plan, stop: Stop, side: Side) -> None:
     if stop.count:
         pen.path("cross", cross(plan.wall + 13 * side.away, 0, 4.5), "edge dead round", 2)
         _draw_caption(
-            pen, plan, side, f"{'≥' * (not stop.is_exact)}{format_int(stop.count)} stayed", "t12 ink2 num"
+            pen, plan, side, f"{Count(stop.count, stop.is_exact).abbreviate()} stayed", "t12 ink2 num"
         )
 
 

@@ -10,7 +10,7 @@ from natslab._util.text import join_names, natural_key
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
-from natslab.views._shares import format_count
+from natslab.views._counts import Count
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
 from natslab.views.routing.journey import split_by_server
@@ -101,9 +101,7 @@ def _add_unlisted(state: State, case: Case, message: Message) -> bool:
     is_complete = sum(v.has_received for v in verdicts) == message.deliveries and not state.is_attached
     for column in case.columns:
         if (finding := column.findings.get("interest")) and finding.verdict == "cleared":
-            count = format_count(
-                len({each.name for each in column.listeners}), "recipient", is_partial=not is_complete
-            )
+            count = Count(len({each.name for each in column.listeners}), is_complete).format("recipient")
             column.findings["interest"] = finding._replace(words=f"for {count}")
     return is_complete
 

@@ -114,7 +114,7 @@ def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> 
     pen.label("name", NAMES, y + 4, link.origin, "t13", max_width=places.grid - NAMES - 20)
     count = stream.count_carried(link)
     if count.n:
-        text = "≥" * (not count.is_exact) + format_int(count.n)
+        text = count.abbreviate()
         pen.label("count", places.side, y + 6, text, "t20 w6 num")
         x = places.side + text_width(text, "t20 w6") + 6
         pen.label("word", x, y + 5, "copied", "t12 ink3")

@@ -366,7 +366,7 @@ class _Block:
         elif (link.copy, link.origin) in find_loops(self.state):
             text = "loop: copies both ways"
         elif kept:
-            count = "≥" * (not count_spared(self.state, link).is_exact) + format_int(kept)
+            count = count_spared(self.state, link).abbreviate()
             text = f"{count} no longer in origin" if dims is WIDE else f"{count} only here"
         elif link.peak >= NOTABLE_LAG and link.cut == math.inf:
             text = f"peak lag {format_int(link.peak)}"

@@ -15,7 +15,8 @@ For lessons:
     state.groups["workers"].fair         True, False, or None: too few to judge
     state.shares                         {"workers": {"w1": 17, ...}}
     state.plain                          {"audit": 48}             messages of plain subscribers
-    state.twice                          messages that more than one group handled
+    state.twice                          messages that more than one group handled, except those that
+                                         a consumer delivered too fast to report each
 """
 
 from natslab.views._faults import keeps_headline

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from natslab._util.text import format_int, inflect, join_names, pluralize
 from natslab.drawing.text import first_short, short_name
 from natslab.views._consumers import Consumer
+from natslab.views._counts import Count
 from natslab.views.queue.state import Group, State
 
 
@@ -43,7 +44,7 @@ def may_have_redelivered(state: State, group: Group) -> bool:
 
 def format_redelivered(group: Group) -> str:
     """Return a consumer's number of redeliveries, which batches of deliveries do not show."""
-    return "at least " * bool(group.bulk) + format_int(group.redelivered)
+    return Count(group.redelivered, not group.bulk).format()
 
 
 def count_unattributed(state: State, group: Group) -> int:

@@ -36,10 +36,10 @@ from natslab.views.queue.members import (
     revive,
     take_back,
 )
+from natslab.views.queue.messages import forget_ended_streams, recall_delivered, remember
 from natslab.views.queue.rounds import PAUSE, begin_round
 from natslab.views.queue.state import (
     MAX_CLIENTS,
-    MAX_MESSAGES,
     MAX_PLACES,
     Brick,
     Due,
@@ -121,12 +121,12 @@ def _on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         return
     # A stream that is created again reuses its sequences, but not the time in the ack subject.
     id = "/".join([event.stream, str(event.seq), *event.reply.split(".")[-2:-1]])
-    message = state.messages.get(id) or Message(id, event.stream, event.subject, event.t, {})
+    message = state.messages.get(id) or recall_delivered(state, id, event)
     if not message.due:
         _count_published(state, event.stream, event.subject, 1)
         if event.stream in state.publishers:
             state.publishers[event.stream].is_stream = True
-    _remember(state, message)
+    remember(state, message)
     group.redelivered += event.attempt > 1
     if due := message.due.get(group.name):
         is_broadcast = bool(consumer.deliver_subject) and not consumer.deliver_group
@@ -274,7 +274,7 @@ def _on_pub(state: State, event: Pub) -> None:
             begin_round(state)
         _count_published(state, event.client, event.subject, 1)
         state.twice += len(due) > 1
-        _remember(state, Message(event.id, event.client, event.subject, event.t, due))
+        remember(state, Message(event.id, event.client, event.subject, event.t, due))
 
 
 def _issue(state: State, event: Pub | Many, count: int) -> list[tuple[Group, list[str]]]:
@@ -323,14 +323,6 @@ def _count_published(state: State, client: str, subject: str, count: int) -> Non
     publisher.subjects = [*[s for s in publisher.subjects if s != subject][-7:], subject]
     publisher.count += count
     publisher.place = state.places.get(client, publisher.place)
-
-
-def _remember(state: State, message: Message) -> None:
-    """Store `message` as the newest in the state, evicting the oldest beyond MAX_MESSAGES."""
-    state.messages[message.id] = message
-    state.newest = message.id
-    if len(state.messages) > MAX_MESSAGES:
-        del state.messages[next(iter(state.messages))]
 
 
 def _on_recv(state: State, event: Recv) -> None:
@@ -425,7 +417,7 @@ def _record_delivery(
     if message is None and id and brick is None:
         # Published before the group was known here, or mapped from another subject.
         message = Message(id, "", subject, t, {})
-        _remember(state, message)
+        remember(state, message)
     due = message.due.get(group.name) if message else None
     assumed = group.lanes.get(due.to, lane) if due else lane
     if due is not None and assumed is not lane and assumed.client == lane.client:
@@ -555,10 +547,14 @@ def _add_expected(state: State, group: Group, lane: Lane, event: Many) -> None:
             member.var += n / len(present) * (1 - 1 / len(present))
 
 
+def _on_snapshot(state: State, event: Snap) -> None:
+    forget_ended_streams(state)
+    if event.what == "connz":
+        _on_connz(state, event)
+
+
 def _on_connz(state: State, event: Snap) -> None:
     """Update external clients' lanes and their groups' totals from a connz report's subscription counts."""
-    if event.what != "connz":
-        return
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
         for sub in conn.get("subscriptions") or []:
@@ -610,7 +606,7 @@ _HANDLERS: dict[type, Callable[[State, Any], None]] = {
     Many: _on_many,
     End: _on_end,
     Drop: _on_drop,
-    Snap: _on_connz,
+    Snap: _on_snapshot,
     Server: _on_server,
     Mark: _on_mark,
 }

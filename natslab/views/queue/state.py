@@ -107,6 +107,8 @@ class Group(msgspec.Struct, omit_defaults=True):
     evicted_count: int = 0  # their messages, which `total` includes
     evicted_lost: int = 0
     redelivered: int = 0  # how many of `total` the consumer had delivered before
+    evicted_seqs: list[tuple[int, int]] = []  # sorted ranges of its delivered messages that were evicted
+    has_lost_stream: bool = False  # that consumer's stream was deleted
     has_twin: bool = False  # another consumer has delivered one of its messages too
     fanned_out: bool = False  # one delivery reached several of its subscribers
 
@@ -129,6 +131,11 @@ class Group(msgspec.Struct, omit_defaults=True):
     def lost(self) -> list[int]:
         """The sorted numbers of messages sent to a member that never arrived; at most 20 per member."""
         return sorted(n for lane in self.lanes.values() for n in lane.numbers)
+
+    @property
+    def stream(self) -> str:
+        """The stream of its consumer; "" for a core queue group."""
+        return self.consumer.rpartition("/")[0]
 
     @property
     def losses(self) -> int:

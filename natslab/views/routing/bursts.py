@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-from natslab.tape.event import Many, Pub, Store
+from natslab.tape.event import MAX_BATCH_SAMPLES, Many, Pub, Store
 from natslab.tape.subject import matches, overlaps
 from natslab.views._accounts import client_account, reaches, stream_account
 from natslab.views._shares import list_subjects
 from natslab.views.routing.state import GAP, Arrival, Burst, State, Stream
-
-MAX_SAMPLES = 3  # subjects that a batch names; with this many, it may have had others
 
 
 def add_published(state: State, event: Pub | Many) -> None:
     """Add untraced messages that match the filters to the current burst, or after a pause to a new one."""
     count, subjects = (1, [event.subject]) if isinstance(event, Pub) else (event.count, list_subjects(event))
     is_mixed = len(subjects) > 1
-    if is_mixed and state.of and ">" not in state.of:
-        # How many of them match the filters is unknown.
-        state.burst.has_more_messages |= event.t - state.burst.t <= GAP
-        return
-    if not state.wants_from(event.client, subjects[0]):
+    is_undecided = is_mixed and bool(state.of) and ">" not in state.of  # the filters may match any number
+    if is_undecided or not state.wants_from(event.client, subjects[0]):
+        state.burst.has_more_messages |= is_undecided and event.t - state.burst.t <= GAP
+        for name, stream in state.streams.items() if state.burst.count else ():
+            if is_mixed or reaches(
+                state, event.client, subjects[0], stream_account(state, name), stream.subjects
+            ):
+                add_others(state.burst, name, count)
         return
     if event.t - state.burst.t > GAP:
         _begin(state, event)
@@ -27,7 +28,7 @@ def add_published(state: State, event: Pub | Many) -> None:
     burst.n, burst.t = event.n, max(event.t, burst.t)
     for subject in subjects:
         burst.add(event.client, account, subject, count if subject is subjects[0] else 0)
-    if len(subjects) >= MAX_SAMPLES:
+    if len(subjects) >= MAX_BATCH_SAMPLES:
         burst.subject, burst.has_more_subjects = ">", True
     if isinstance(event, Pub):
         burst.size = event.size
@@ -73,7 +74,7 @@ def add_stored(state: State, event: Store) -> None:
     elif burst.count:
         if event.client:
             burst.confirmed[event.stream] = burst.confirmed.get(event.stream, 0) + event.count
-        add_stored_range(burst, event.stream, event.seq - event.count, event.seq)
+        add_stored_range(state, event.stream, event.seq - event.count, event.seq)
         stream.last = max(stream.last, event.seq)
 
 
@@ -85,10 +86,21 @@ def may_store(state: State, stream: str, patterns: list[str]) -> bool:
     return state.burst_reaches(account, patterns)
 
 
-def add_stored_range(burst: Burst, stream: str, before: int, last: int) -> None:
-    """Record in `burst.streams` that `stream` stored the sequences after `before` up to `last`.
+def add_others(burst: Burst, stream: str, count: int) -> None:
+    """Record that a stream may store `count` messages that are not part of a burst."""
+    burst.others[stream] = burst.others.get(stream, 0) + count
 
-    Ranges are merged, because several sources report the same messages.
+
+def add_stored_range(state: State, stream: str, before: int, last: int) -> None:
+    """Record on the current burst that `stream` stored the sequences after `before` up to `last`.
+
+    Ranges are merged, because several sources report the same messages. They count for the burst as far as
+    they cannot be anyone else's.
     """
-    first, newest = burst.streams.get(stream, (before, last))
-    burst.streams[stream] = min(first, before), max(newest, last)
+    burst = state.burst
+    old_first, old_last = burst.streams.get(stream, (before, before))
+    first, last = burst.streams[stream] = min(old_first, before), max(old_last, last)
+    if state.unobserved or stream in state.consumers.origins:
+        add_others(burst, stream, (last - first) - (old_last - old_first))
+    own = last - first - burst.others.get(stream, 0)
+    burst.inferred[stream] = max(burst.inferred.get(stream, 0), own)

@@ -297,6 +297,9 @@ def _on_hop(state: State, event: Hop) -> None:
         stream = state.streams.setdefault(event.stream, Stream(servers=[event.place]))
         stream.last += 1
         message.seqs[event.stream] = stream.traced = stream.last
+        if event.stream in state.burst.streams:
+            bursts.add_others(state.burst, event.stream, 1)
+            bursts.add_stored_range(state, event.stream, stream.last - 1, stream.last)
     if is_delivery(event):
         message.deliveries += 1
         index_key = f"{event.client} {event.sub} {event.queue}"
@@ -707,7 +710,7 @@ def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) ->
         stream.subjects = [str(x) for x in s.get("subjects") or []]
         state.streams[name] = stream
         if stream.last > before and state.burst_reaches(stream_account(state, name), stream.subjects):
-            bursts.add_stored_range(state.burst, name, before, stream.last)
+            bursts.add_stored_range(state, name, before, stream.last)
 
 
 def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) -> None:

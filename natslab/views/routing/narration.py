@@ -134,7 +134,7 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     sentence, note, message = build_headline(state, shown), build_note(state, shown), shown.message
     if shown.burst is not None and shown.burst.count > 1 and not describe_untraced(state, shown, shown.burst):
         sentence[-1] = (
-            f" reached {shown.qualifier}{format_int(shown.reached)} of {shown.subscriptions}.",
+            f" reached {shown.reach.format()} of {shown.subscriptions}.",
             "",
         )
         subs = [v.sub for v in shown.verdicts if v.has_received]

@@ -15,7 +15,7 @@ from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.subject import tokens
 from natslab.views._contract import blank_scene
-from natslab.views._shares import format_count
+from natslab.views._counts import Count
 from natslab.views.routing.counters import build_chart
 from natslab.views.routing.mapping import CARD_R, draw_card
 from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, build_plan, trunk_offset, walk
@@ -138,7 +138,7 @@ def _draw_headings(state: State, shown: Shown, plan: Plan) -> list[Mark]:
     n = len(_publisher_names(state, shown))
     pubs_title = "none seen" if state.unobserved else "no publishers yet"
     if n:
-        pubs_title = format_count(n, "publisher", is_partial=len(state.publishers) >= MAX_CLIENTS)
+        pubs_title = Count(n, len(state.publishers) < MAX_CLIENTS).format("publisher")
     subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscriptions yet"
     if state.unobserved and not shown.verdicts:
         subs_title = "none seen"
@@ -435,7 +435,7 @@ def _draw_streams(
     """Add a row for each named stream to `layers`, from y = `top` down, with its path and latest messages."""
     captured = shown.message.captured if shown.message is not None else []
     if shown.burst is not None:
-        captured = list(shown.burst.streams)
+        captured = list(shown.burst.stored)
     newest, left = plan.at.tree - 9, plan.at.box + 13.5
     max_width = 144.0
     if len(names) > 1 and plan.entry < left + max_width:  # leave space for the paths to lower streams

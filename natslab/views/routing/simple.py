@@ -12,6 +12,7 @@ from natslab.drawing.scene import NARROW, Action, Flight, Mark, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
 from natslab.tape.subject import example
+from natslab.views._counts import Count
 from natslab.views.routing.narration import MAX_SINGLE, narrate
 from natslab.views.routing.rows import Layers, describe_subscription, fit_pattern, inspect_subscription
 from natslab.views.routing.state import MAX_CLIENTS, State, sub_sort_key
@@ -114,12 +115,12 @@ def _select_rows(state: State, shown: Shown) -> list[Row]:
     if len(verdicts) > room:
         verdicts, rest = verdicts[: room - 1], verdicts[room - 1 :]
         name, reached = pluralize(len(rest), "more subscription"), sum(v.has_received for v in rest)
-        qualifier = shown.qualifier if shown.is_partial or any(v.unknown for v in rest) else ""
+        is_exact = shown.reach.is_exact or not (shown.is_partial or any(v.unknown for v in rest))
         # A trace keeps only its first deliveries, but counts them all.
         reached = max(reached, shown.reached - sum(v.has_received for v in verdicts))
         is_series = shown.message is state.last and not shown.burst and state.series.count > MAX_SINGLE
         what = "got the last message" if is_series else "reached"
-        outcome = f"{qualifier}{format_int(reached)} of them {what}" if shown.subject else "waiting"
+        outcome = f"{Count(reached, is_exact).format()} of them {what}" if shown.subject else "waiting"
         last.insert(0, Row("sub/more", name, reached > 0, outcome, f"{name}: {outcome}."))
     return [
         Row(

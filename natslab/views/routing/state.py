@@ -15,6 +15,7 @@ from natslab.tape.subject import matches, overlaps, tokens
 from natslab.views._accounts import find_arrivals, reaches, stream_account
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState, qualify_name
+from natslab.views._counts import Count
 from natslab.views._traffic.state import Traffic
 from natslab.views._unobserved import Unobserved
 
@@ -207,6 +208,8 @@ class Burst(msgspec.Struct, omit_defaults=True):
     streams: dict[str, tuple[int, int]] = {}  # stream -> its last sequence before the burst, and now
     copies: dict[str, int] = {}  # mirror, or stream with sources -> its last sequence before the burst
     confirmed: dict[str, int] = {}  # stream -> how many of them its PubAcks have confirmed
+    others: dict[str, int] = {}  # stream -> how many other messages it may have stored since
+    inferred: dict[str, int] = {}  # stream -> how many of its new sequences those cannot explain
     answered: int = 0  # how many of them got a PubAck or an error
     refused: dict[str, str] = {}  # stream -> why it rejected one of them
     readers: dict[str, Share] = {}  # by the key of a reader
@@ -220,10 +223,14 @@ class Burst(msgspec.Struct, omit_defaults=True):
 
     @property
     def stored(self) -> dict[str, int]:
-        """The number of its messages that each stream stored, by stream name."""
-        if self.answered == self.count:
-            return dict(sorted(self.confirmed.items()))
-        return {name: min(now - before, self.count) for name, (before, now) in sorted(self.streams.items())}
+        """The number of its messages that each stream is known to have stored, by stream name."""
+        inferred = {} if self.answered == self.count else self.inferred
+        counts = {name: max(self.confirmed.get(name, 0), inferred.get(name, 0)) for name in self.streams}
+        return {name: min(n, self.count) for name, n in sorted(counts.items()) if n}
+
+    def count_stored(self, stream: str) -> Count:
+        """Return how many of its messages a stream has stored, which its other messages can obscure."""
+        return Count(self.stored.get(stream, 0), self.answered == self.count or stream not in self.others)
 
     def add(self, client: str, account: str, subject: str, count: int) -> None:
         """Count messages that a client has published on one subject."""

@@ -7,7 +7,7 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import fit, runs_width, sanitize_text, text_width
-from natslab.views._shares import format_count
+from natslab.views._counts import Count
 from natslab.views.routing.journey import draw_journey
 from natslab.views.routing.rows import join_runs
 from natslab.views.routing.state import MAX_CLIENTS, Share, State
@@ -127,12 +127,10 @@ def _describe_burst(shown: Shown, max_width: float) -> str:
     assert burst is not None
     publishers = join_names([sanitize_text(name) for name in sorted(burst.publishers)]) or "no client"
     if len(burst.publishers) > 3:
-        publishers = format_count(
-            len(burst.publishers), "client", is_partial=len(burst.publishers) >= MAX_CLIENTS
-        )
+        publishers = Count(len(burst.publishers), len(burst.publishers) < MAX_CLIENTS).format("client")
     got = sorted((v for v in shown.verdicts if v.has_received), key=lambda v: (-v.sub.burst, v.sub.client))
     got = [v for v in got if burst.readers.get(v.sub.key, Share()).is_counted and v.sub.burst]
-    text = "at least " * burst.has_more_messages + f"{format_int(burst.count)} published by {publishers}"
+    text = f"{Count(burst.count, not burst.has_more_messages).format()} published by {publishers}"
     parts = [f"{format_int(v.sub.burst)} received by {sanitize_text(v.sub.client)}" for v in got]
     kept = 0
     for part in parts:

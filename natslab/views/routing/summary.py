@@ -10,7 +10,7 @@ from natslab.tape.observations.misses import Miss
 from natslab.tape.subject import example
 from natslab.views._accounts import stream_account
 from natslab.views._contract import Table
-from natslab.views._shares import format_count
+from natslab.views._counts import Count
 from natslab.views._unobserved import REMEDY
 from natslab.views.routing.counters import build_chart
 from natslab.views.routing.misses import explain_miss
@@ -119,12 +119,12 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
 
 def _format_amount(burst: Burst) -> str:
     """Return a burst's number of messages, for the beginning of a sentence."""
-    return format_count(burst.count, "message", is_partial=burst.has_more_messages).capitalize()
+    return Count(burst.count, not burst.has_more_messages).format("message").capitalize()
 
 
 def _format_subjects(burst: Burst) -> str:
     """Return a burst's number of subjects, as in "3 subjects"."""
-    return format_count(len(burst.subjects), "subject", is_partial=burst.has_more_subjects)
+    return Count(len(burst.subjects), not burst.has_more_subjects).format("subject")
 
 
 def _describe_silence(state: State, about: str) -> str:
@@ -160,7 +160,10 @@ def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
         verb = f"{was} stored in" if sum(burst.stored.values()) >= burst.count else "went to"
         stored = f" {verb} {_list_streams(list(burst.stored))}"
         if len(burst.stored) == 2 and min(burst.stored.values()) < burst.count:
-            stored = f" {verb} " + join_names([f"{short_name(s, 20)} ({n})" for s, n in burst.stored.items()])
+            shares = [
+                f"{short_name(name, 20)} ({burst.count_stored(name).format()})" for name in burst.stored
+            ]
+            stored = f" {verb} {join_names(shares)}"
         names = join_names(sorted({short_name(v.sub.client) for v in shown.verdicts if v.has_received}))
         joint = " and reached" if is_one else ", with deliveries to"
         endings = [f"{stored}{joint} {who}." for who in (names, "subscribers") if names] + [f"{stored}."]
@@ -229,7 +232,7 @@ def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list
                 (f" {'would' if verb.startswith('would') else 'did'} not reach the only subscription.", ""),
             ]
         return [subject, (f" {verb} none of {shown.subscriptions}.", "")]
-    head = f" {verb} {shown.qualifier}{format_int(shown.reached)} of {shown.subscriptions}: "
+    head = f" {verb} {shown.reach.format()} of {shown.subscriptions}: "
     available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
     names = _receiver_names(shown)
     kept = min(len(names), 60)  # no more fit in a line
@@ -290,6 +293,12 @@ def build_note(state: State, shown: Shown) -> list[Run]:
         if not (shown.burst.streams or shown.burst.refused) and (capturing := _find_capturing(state)):
             text = f"The subject matches {_list_streams(capturing)}, but storing has not been observed yet."
             pieces.insert(0, [(text, "")])
+        if not stored and (name := next(filter(shown.burst.others.get, shown.burst.streams), "")):
+            before, last = shown.burst.streams[name]
+            text = (
+                f"{short_name(name)} has stored {pluralize(last - before, 'message')} since, from any writer."
+            )
+            pieces.insert(0, [(text, "")])
         if shown.unknown:
             clients = [sanitize_text(name) for name in shown.unknown]
             text = join_names(clients) if len(clients) < 4 else "external clients"
@@ -326,7 +335,7 @@ def _describe_stored(burst: Burst) -> str:
     stored = burst.stored
     if sum(stored.values()) >= burst.count:
         return f"Stored in {sanitize_text(join_names(list(stored)))}"
-    counts = join_names([f"{name} stored {format_int(n)}" for name, n in stored.items()])
+    counts = join_names([f"{name} stored {burst.count_stored(name).format()}" for name in stored])
     return f"{sanitize_text(counts)} of {format_int(burst.count)}" if stored else ""
 
 
@@ -498,12 +507,8 @@ def table(state: State) -> Table:
         keys.append(plan.keys[v.sub.key])
     rest = ordered[MAX_TABLE_ROWS:]
     if rest:
-        share = (
-            "at least " * any(v.unknown for v in rest)
-            + f"{format_int(sum(v.has_received for v in rest))} of {format_int(len(rest))}"
-            if has_message
-            else ""
-        )
+        count = Count(sum(v.has_received for v in rest), not any(v.unknown for v in rest))
+        share = f"{count.format()} of {format_int(len(rest))}" if has_message else ""
         rows.append(
             [
                 f"{format_int(len(rest))} more",
@@ -516,8 +521,8 @@ def table(state: State) -> Table:
         )
         keys.append(plan.keys[rest[0].sub.key])
     note = "".join(t for t, _ in build_note(state, shown))
-    existing = "at least " * shown.is_partial + format_int(shown.existing_count)
-    reached = f"{shown.qualifier}{format_int(shown.reached)} of {existing}" if rows else ""
+    existing = Count(shown.existing_count, not shown.is_partial).format()
+    reached = f"{shown.reach.format()} of {existing}" if rows else ""
     if shown.unknown and not shown.reached:
         reached = "unknown"
     if not has_message and not state.published and any(v.sub.received for v in shown.verdicts):

@@ -18,7 +18,7 @@ from natslab.tape.observations.misses import MAX_RACE
 from natslab.tape.subject import matches, tokens
 from natslab.views._accounts import client_account, has_interest
 from natslab.views._consumers import Consumer
-from natslab.views._shares import format_count
+from natslab.views._counts import Count
 from natslab.views.routing.state import LINKS, Burst, Message, Share, State, Subscription
 
 Run = tuple[str, str]
@@ -85,12 +85,13 @@ class Shown:
     @property
     def subscriptions(self) -> str:
         """The text for `existing_count`, such as "3 subscriptions"."""
-        return format_count(self.existing_count, "subscription", is_partial=self.is_partial)
+        return Count(self.existing_count, not self.is_partial).format("subscription")
 
     @property
-    def qualifier(self) -> str:
-        """The words "at least " if `reached` is only a lower bound; else ""."""
-        return "at least " * (self.is_partial or any(v.unknown and not v.is_traced for v in self.verdicts))
+    def reach(self) -> Count:
+        """The number in `reached`, and whether that is exact."""
+        is_open = self.is_partial or any(v.unknown and not v.is_traced for v in self.verdicts)
+        return Count(self.reached, not is_open)
 
     @property
     def reached(self) -> int:

@@ -10,8 +10,8 @@ from natslab.drawing.text import join_note, short_name
 from natslab.tape.observations import Observation
 from natslab.tape.subject import matches
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._counts import Count
 from natslab.views._faults import is_fault
-from natslab.views._shares import format_count
 from natslab.views.services.state import (
     Endpoint,
     Instance,
@@ -56,7 +56,7 @@ def _format_running(state: State, instances: list[Instance]) -> str:
     alive = sum(not instance.gone for instance in instances)
     if alive == len(instances):
         return pluralize(alive, "instance")
-    return f"{alive} of {format_count(len(instances), 'instance', is_partial=state.has_forgotten)}"
+    return f"{alive} of {Count(len(instances), not state.has_forgotten).format('instance')}"
 
 
 def describe(state: State) -> tuple[str, str]:
