@@ -220,6 +220,14 @@ def test_every_discarded_reply_is_counted():
     assert run.state.requests[0].discarded == MAX_REPLIES + 9
 
 
+def test_reply_to_a_cancelled_request_is_not_called_a_second_reply():
+    run = Replay(requests).add(ask(0), Snap(what="cancelled", data={"id": "0"}))
+    run.add(
+        Pub(id="r", client="s", subject="_INBOX.0"), Recv(id="r", client="web", sid=1, subject="_INBOX.0")
+    )
+    assert run.state.requests[0].discarded == 1 and "first" not in text_of(run)
+
+
 def test_program_is_not_said_to_wait():
     run = Replay(requests).add(ask(0, timeout=-1))
     assert "waiting" not in requests.describe(run.state)[0] + requests.table(run.state).text()

@@ -5,7 +5,7 @@ import math
 
 import pytest
 
-from natslab.tape.event import Conn, Drop, Snap, Store, Sub
+from natslab.tape.event import LOST, Conn, Drop, Snap, Store, Sub
 from natslab.views import kv
 from natslab.views.kv.state import MAX_REMOVED, effective_ttl
 from tests.kit.wording import mentions
@@ -48,6 +48,20 @@ def test_revision_below_first_seq_is_not_kept():
     story.snap(first_seq=3, last_seq=2, messages=0)
     story.write("a")
     assert story.bucket.keys["a"].kept == 0
+
+
+@pytest.mark.parametrize("has_drop", [True, False])
+def test_revision_that_a_crash_took_back_is_used_again(has_drop):
+    story = Story()
+    for key, value in (("a", b"kept"), ("a", b"lost"), ("b", b"lost")):
+        story.write(key, value)
+    story.seq, story.t = 1, story.t + 5
+    story.tell(Drop(stream="KV_CFG", seq=2, last=3, count=2, why=LOST)) if has_drop else story.snap()
+    story.write("c", b"new")
+    assert {name: key.value for name, key in story.bucket.keys.items()} == {"a": "kept", "c": "new"}
+    assert (story.bucket.rev, story.bucket.count_keys()) == (2, (2, True))
+    story.tell(Store(stream="KV_CFG", seq=3))
+    assert not story.bucket.is_current(story.bucket.keys["a"])
 
 
 def test_a_drop_may_include_unknown_revisions():

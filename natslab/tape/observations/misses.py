@@ -1,9 +1,10 @@
-"""Explain why a core message reached nobody. The views, their observations and `why` all ask here."""
+"""Explain why a core message reached nobody. The views, their observations and `why` all use this."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from typing import NamedTuple
 
 import msgspec
@@ -204,17 +205,19 @@ def _find_near_miss(
 ) -> Miss | None:
     """Return the subscription or stream whose pattern is closest to the subject, if any resembles it."""
     candidates: list[tuple[str, str, Interest | None]] = [
-        (f"{clip(each.client)} had subscribed to", each.pattern, each)
+        (each.client, each.pattern, each)
         for each in listening
         if not (message.reply and matches(each.pattern, message.reply))
     ]
-    candidates += [(f"Stream {clip(name)} stores", pattern, None) for name, pattern in streams]
-    candidates.sort(key=lambda each: -_count_shared(each[1], message.subject))
-    for owner, pattern, interest in candidates:
-        if difference := describe_near_miss(pattern, message.subject):
-            cause = f"{owner} {clip(pattern, 60)}, which does not match: {difference}."
-            return Miss("mismatch", cause, f"{clip(pattern, 40)} does not match it", interest, difference)
-    return None
+    candidates += [(name, pattern, None) for name, pattern in streams]
+    similar = [each for each in candidates if describe_near_miss(each[1], message.subject)]
+    if not similar:
+        return None
+    name, pattern, interest = max(similar, key=lambda each: _count_shared(each[1], message.subject))
+    owner = f"{clip(name)} had subscribed to" if interest else f"Stream {clip(name)} stores"
+    difference = describe_near_miss(pattern, message.subject)
+    cause = f"{owner} {clip(pattern, 60)}, which does not match: {difference}."
+    return Miss("mismatch", cause, f"{clip(pattern, 40)} does not match it", interest, difference)
 
 
 def _count_shared(pattern: str, subject: str) -> int:
@@ -222,6 +225,7 @@ def _count_shared(pattern: str, subject: str) -> int:
     return sum(a in ("*", b) for a, b in zip(tokens(pattern.lower()), tokens(subject.lower()), strict=False))
 
 
+@lru_cache(maxsize=1024)  # called for each subscription and each message that reaches nobody
 def describe_near_miss(pattern: str, subject: str) -> str:
     """Return why a pattern that resembles a subject does not match it; "" if it does, or is unrelated."""
     if matches(pattern, subject):

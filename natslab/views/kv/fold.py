@@ -308,8 +308,8 @@ def _handle_refusal(state: State, bucket: Bucket, event: Store) -> None:
 
 def _handle_drop(bucket: Bucket, event: Drop) -> None:
     """Mark the revisions in a Drop event's range as removed, with its reason; forget older removed ones."""
-    last = max(event.last, event.seq)
-    span = range(event.seq, last + 1)
+    _forget_lost(bucket)
+    span = range(event.seq, max(event.last, event.seq) + 1)
     revs = (
         [r for r in bucket.key_by_revision if r in span] if len(span) > len(bucket.key_by_revision) else span
     )
@@ -327,6 +327,25 @@ def _handle_drop(bucket: Bucket, event: Drop) -> None:
         _enforce_history(bucket, bucket.keys[name], event.t)
 
 
+def _forget_lost(bucket: Bucket) -> None:
+    """Forget the revisions that a crash has taken back, if any: other writes will get their numbers."""
+    last = bucket.record.last
+    if last >= bucket.rev:
+        return
+    bucket.rev, bucket.seen_to, bucket.missed_to = (
+        last,
+        min(bucket.seen_to, last),
+        min(bucket.missed_to, last),
+    )
+    for name in {bucket.key_by_revision.pop(rev) for rev in list(bucket.key_by_revision) if rev > last}:
+        key = bucket.keys[name]
+        key.entries = [entry for entry in key.entries if entry.rev <= last]
+        if not key.entries:
+            del bucket.keys[name]
+        if key.earlier or (key.entries and not key.entries[-1].kept):
+            bucket.missed_to = last  # a revision that they had displaced may be stored again
+
+
 def _apply_stream_report(state: State, report: StreamReport, t: float, place: str) -> None:
     """Create or update a bucket from its stream's report; a recreated bucket starts empty.
 
@@ -339,11 +358,12 @@ def _apply_stream_report(state: State, report: StreamReport, t: float, place: st
     bucket.place, bucket.history = place, max(0, config.max_msgs_per_subject)
     bucket.ttl, bucket.marker = config.max_age / 1e9, config.subject_delete_marker_ttl / 1e9
     bucket.ttls, bucket.mirror = config.allow_msg_ttl, config.mirror.name if config.mirror else ""
+    _forget_lost(bucket)
     bucket.rev = record.last
     state.last = state.last or bucket.name
     for key in bucket.keys.values():
         for entry in key.entries:
-            if not record.first <= entry.rev <= record.last:
+            if entry.rev < record.first:
                 _mark_gone(entry, "gone", t)
         _enforce_history(bucket, key, t)
 

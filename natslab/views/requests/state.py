@@ -96,7 +96,7 @@ class Request(msgspec.Struct, omit_defaults=True):
 
     @property
     def discarded(self) -> int:
-        """The number of replies that came after the requester already had enough."""
+        """The number of replies that came after the requester already had enough, or had given up."""
         return 0 if self.outcome in ("timeout", "waiting") else self._ignored
 
     @property

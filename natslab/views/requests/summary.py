@@ -144,7 +144,7 @@ def _note(state: State) -> str:
     failed = [r for r in requests if r.outcome == "error"]
     timed_out = [r for r in requests if r.outcome == "timeout"]
     gathered = [r for r in requests if r.answers > 1]
-    discarded = sum(r.discarded for r in requests)
+    discarded = sum(r.discarded for r in requests if r.answers)
     if refused:
         subject = short_name(refused[-1].subject, 24)
         return (

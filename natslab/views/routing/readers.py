@@ -38,7 +38,8 @@ def _ensure_reader(state: State, receipt: Receipt, n: int) -> Subscription:
         reader = None
     if reader is None:
         if len(state.readers) >= MAX_CLIENTS:
-            del state.readers[min(state.readers.values(), key=lambda each: each.open).key]
+            evicted = state.readers.pop(min(state.readers.values(), key=lambda each: each.open).key)
+            state.burst.readers.pop(evicted.key, None)
             state.has_more_readers = True
         reader = Subscription(inbox.client, inbox.sid, "", consumer=consumer.key, life=consumer.life)
         state.readers[key] = reader
