@@ -158,3 +158,13 @@ def test_only_a_mirrors_files_show_which_sequences_it_has_skipped(kept, may_hold
     script.apply(report)
     script.store(1, 3)
     assert (script.record.messages, script.record.holds(2)) == (2, may_hold)
+
+
+def test_a_pub_ack_of_a_promoted_mirror_shows_no_gap():
+    script = Script(mirror={"name": "ORIGIN"})
+    script.store(1)
+    script.config = {}
+    script.report({1}, 1)
+    script.apply(Store(stream="S", seq=3, client="shop"))
+    script.store(2, 3)
+    assert (script.record.messages, script.record.holds(2)) == (3, True)

@@ -243,3 +243,23 @@ def test_every_timeout_of_concurrent_requests_is_observed():
     events = [*map(ask, ids), *(End(of="request", id=str(n), outcome="timeout") for n in ids)]
     kinds = [each.kind for event in events for each in observe(context, event)]
     assert kinds.count("timeout") == len(ids) and not context.unfinished
+
+
+def test_member_that_leaves_loses_more_messages_than_it_has_bricks():
+    run = Replay(queue).add(Sub(client="w", sid=1, subject="jobs", queue="q"))
+    for n in range(200):
+        send(run, str(n), "w", queue="q")
+    group = run.add(Conn(client="w", state="closed")).state.groups["q"]
+    assert group.losses == 200 > len(group.lanes["w"].bricks)
+
+
+def test_batch_of_deliveries_is_not_counted_as_part_of_the_burst():
+    run = with_stream(routing).add(Sub(client="w", sid=1, subject="_INBOX.w"))
+    store(deliver(run, "w", [1], sid=1), 900)
+    run.add(Many(client="w", way="recv", sid=1, subject="_INBOX.w", count=900, first=["jobs.a"]))
+    assert [share.is_counted for share in run.state.burst.readers.values()] == [False]
+
+
+def test_fast_replies_of_a_requester_are_not_taken_for_requests():
+    replies = Many(client="web", way="pub", subject=">", count=900, first=["_INBOX.a", "_INBOX.b"])
+    assert not Replay(requests).add(ask(0), replies).state.is_partial_count

@@ -144,3 +144,22 @@ def test_a_mirror_whose_revisions_were_only_counted():
     stored(story, 500, count=500)
     check(kv, story.state)
     assert mentions(kv.table(story.state).text(), "KV_ORIGIN", 500)
+
+
+@pytest.mark.parametrize("late", [(2, 3), (3, 2), (2, 2, 3)])
+def test_revisions_that_a_pub_ack_has_overtaken_are_not_unseen_for_good(late):
+    story = Story()
+    stored(story, 1, "k1")
+    stored(story, 4, "k4", client="shop")
+    for seq in late:
+        assert not story.bucket.is_current(story.bucket.keys["k1"])
+        stored(story, seq, f"k{seq}")
+    assert story.bucket.count_keys() == (4, True)
+
+
+def test_keys_outside_the_filter_make_the_count_a_lower_bound():
+    story = Story(of=("CFG/a",))
+    story.write("a")
+    assert story.bucket.count_keys() == (1, True)
+    story.write("b")
+    assert story.bucket.count_keys() == (1, False)

@@ -183,3 +183,10 @@ def test_spared_messages_are_counted_beyond_the_remembered_ones():
     story.store("ALL", 5000, count=4900)
     assert story.state.streams["ALL"].count_carried(story.link("ALL")) == (100, False)
     check(mirrors, story.state)
+
+
+def test_a_copy_that_is_reported_before_its_origin_is_not_spared():
+    story = two_sources()
+    story.store("ALL", 11, "eu.a", source="EU 6 > > eu.a")
+    assert (6, 11) in story.link("ALL").pairs
+    assert count_spared(story.state, story.link("ALL")).n == 0

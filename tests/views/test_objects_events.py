@@ -118,3 +118,10 @@ def test_more_objects_than_rows():
     assert mentions(
         keyed(check(objects, story.state))["store/FILES/more"].runs[0][0], 2, "%js object ls FILES"
     )
+
+
+def test_an_object_is_not_called_whole_after_an_unlocated_removal():
+    story = Story()
+    story.put("map", "n1", 2)
+    objects.fold(story.state, Drop(stream="OBJ_FILES", seq=0, why="purged"))
+    assert [status for _, status, _ in story.rows] == ["not known"]

@@ -97,3 +97,11 @@ def test_versions_and_shares_are_labelled_and_the_median_covers_the_replies():
     assert "service/instance/1/versions" in marks and "shares" not in marks
     assert list(marks).index("instance/1/0/median") > list(marks).index("instance/1/0/dots")
     assert "shares" in serve(replay, "ben", version="2.0.0").check()
+
+
+def test_requests_that_were_only_counted_may_be_unanswered():
+    replay = request(serve(Replay(services), "ann"), "ann")
+    replay.add(Many(client="ann", way="recv", sid=1, subject="tea.get", count=900))
+    assert "at least 1" in replay.rows[-1]
+    replay.snap("services", {"name": "ann", "instances": [stats("ann", sid=1, num_requests=901)]})
+    assert "at least 1" not in replay.rows[-1]

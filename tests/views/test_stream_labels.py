@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from natslab.tape.event import ABSENT, SKIPPED, Ack, Store
+from natslab.tape.event import ABSENT, SKIPPED, Ack, Snap, Store
 from natslab.views import stream
 from natslab.views.stream import labels
 from natslab.views.stream.jobs import count_waits
@@ -155,3 +155,13 @@ def test_what_jobs_wait_for(config, waits):
     story.store(1, 2, 3)
     assert count_waits(orders) == waits
     story.draw()
+
+
+def test_jobs_of_a_paused_consumer_wait_for_no_pull():
+    story = Story()
+    orders = story.add_stream(retention="workqueue")
+    story.consumer("w")
+    story.store(1, 2, 3)
+    pause = {"type": "io.nats.jetstream.advisory.v1.consumer_pause", "stream": "ORDERS", "consumer": "w"}
+    story.tell(Snap(what="advisory", data=pause | {"paused": True}))
+    assert count_waits(orders) == {"delivery": 3}

@@ -95,3 +95,13 @@ def test_shares_include_what_the_last_member_got_alone():
     shared = [receive("red"), receive("blue"), Conn(client="red", state="closed")]
     answers = explain([*members, *shared, *[receive("blue")] * 6])
     assert mentions(next(each for each in answers if each.topic == "queue").sentence, 7, 1)
+
+
+def test_ended_subscription_of_another_account_is_no_cause():
+    events = [
+        *subscribe("orders", account="B"),
+        *subscribe("orders", account="B", state="closed"),
+        *miss("orders"),
+    ]
+    (answer,) = explain(events)
+    assert answer.topic != "other account" and not mentions(answer.cause, "audit")

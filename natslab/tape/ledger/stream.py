@@ -117,7 +117,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
         """Record that messages were stored, and return whether that is news: several sources report each."""
         if event.seq <= self.last:
             return False
-        if self.is_mirror:  # only the next report can tell that it has stored the sequences in between
+        # Only the next report can tell that a mirror has stored those in between. It sends no PubAcks.
+        if self.is_mirror and not event.client:
             self.reported_vacant = self._vacant + max(0, event.seq - event.count - self.last)
             if self.is_read and event.count == 1:
                 self.vacate(self.last + 1, event.seq - 1)

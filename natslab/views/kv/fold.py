@@ -14,6 +14,7 @@ from natslab.views._contract import fold_common, qualify_name
 from natslab.views.kv.state import (
     MAX_ENTRIES,
     MAX_INBOXES,
+    MAX_MISSED,
     MAX_REMOVED,
     MAX_TRIES,
     MAX_WATCHERS,
@@ -128,6 +129,18 @@ def _parse_int(text: str) -> int:
     return int(text) if text.isdigit() else -1
 
 
+def _mark_seen(bucket: Bucket, rev: int) -> None:
+    """Record that a revision was seen individually. It may overtake others, or have been overtaken."""
+    if rev <= bucket.seen_to:
+        parts = (part for a, b in bucket.missed for part in ((a, min(b, rev - 1)), (max(a, rev + 1), b)))
+        bucket.missed = [(a, b) for a, b in parts if a <= b]
+    elif bucket.record.within(bucket.seen_to + 1, rev - 1):
+        bucket.missed.append((bucket.seen_to + 1, rev - 1))
+    if len(bucket.missed) > MAX_MISSED:
+        bucket.unknown_to = max(bucket.unknown_to, bucket.missed.pop(0)[1])
+    bucket.seen_to = max(bucket.seen_to, rev)
+
+
 def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     """Add a stored message to its key as a revision, and mark the revisions it displaces as gone.
 
@@ -141,11 +154,8 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     if event.count > 1 or not event.subject:
         state.last = bucket.name
         return
-    if bucket.record.within(bucket.seen_to + 1, event.seq - 1):
-        bucket.missed_to = event.seq - 1
-    elif event.seq == bucket.missed_to:  # a later one has overtaken it
-        bucket.missed_to -= 1
-    bucket.seen_to, name = max(bucket.seen_to, event.seq), key_of(event.subject)
+    _mark_seen(bucket, event.seq)
+    name = key_of(event.subject)
     if not _is_key_shown(state, bucket, name):
         bucket.has_other_keys = True
         return
@@ -257,7 +267,7 @@ def _evict_oldest(bucket: Bucket) -> None:
         key.entries = [e for e in key.entries if e.rev not in old]
         if not key.entries:
             del bucket.keys[name]
-            bucket.missed_to = max(bucket.missed_to, newest_kept if key.earlier else 0)
+            bucket.unknown_to = max(bucket.unknown_to, newest_kept if key.earlier else 0)
     for rev in old:
         del bucket.key_by_revision[rev]
 
@@ -332,18 +342,19 @@ def _forget_lost(bucket: Bucket) -> None:
     last = bucket.record.last
     if last >= bucket.rev:
         return
-    bucket.rev, bucket.seen_to, bucket.missed_to = (
+    bucket.rev, bucket.seen_to, bucket.unknown_to = (
         last,
         min(bucket.seen_to, last),
-        min(bucket.missed_to, last),
+        min(bucket.unknown_to, last),
     )
+    bucket.missed = [(a, min(b, last)) for a, b in bucket.missed if a <= last]
     for name in {bucket.key_by_revision.pop(rev) for rev in list(bucket.key_by_revision) if rev > last}:
         key = bucket.keys[name]
         key.entries = [entry for entry in key.entries if entry.rev <= last]
         if not key.entries:
             del bucket.keys[name]
         if key.earlier or (key.entries and not key.entries[-1].kept):
-            bucket.missed_to = last  # a revision that they had displaced may be stored again
+            bucket.unknown_to = last  # a revision that they had displaced may be stored again
 
 
 def _apply_stream_report(state: State, report: StreamReport, t: float, place: str) -> None:

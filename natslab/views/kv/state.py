@@ -11,6 +11,7 @@ from natslab.views._counts import Count, StreamLabels
 
 # Limits on how many of each are tracked individually; the counters are unbounded.
 MAX_ENTRIES, MAX_TRIES, MAX_WATCHERS, MAX_INBOXES, MAX_REMOVED = 3_000, 100, 100, 300, 6
+MAX_MISSED = 20  # ranges of revisions that may still be reported
 STREAM_PREFIX = "KV_"  # prefix of a bucket's stream name
 
 
@@ -106,7 +107,8 @@ class Bucket(StreamLabels, omit_defaults=True):
     ttls: bool = False  # per-key TTLs are allowed
     rev: int = 0  # the newest revision
     seen_to: int = 0  # the newest revision that was seen individually
-    missed_to: int = 0  # the newest revision before that one which was not, or which is forgotten
+    missed: list[tuple[int, int]] = []  # sorted ranges of earlier revisions that were not
+    unknown_to: int = 0  # any revision up to this one may have been missed or forgotten
     tries: list[Try] = []
     attempt_count: int = 0
     refused: int = 0
@@ -130,7 +132,8 @@ class Bucket(StreamLabels, omit_defaults=True):
         record = self.record
         if record.within(self.seen_to + 1, record.last):
             return record.last
-        return max(record.doubted, self.missed_to if record.within(0, self.missed_to) else 0)
+        missed_to = next((b for a, b in reversed(self.missed) if record.within(a, b)), 0)
+        return max(record.doubted, missed_to, self.unknown_to if record.within(0, self.unknown_to) else 0)
 
     def is_current(self, key: Key) -> bool:
         """Return whether no unseen write or removal can have followed a key's latest known revision."""
