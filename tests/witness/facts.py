@@ -174,6 +174,7 @@ class Facts:
         return not self.records.report.replicas.get(require(self.stream))
 
     def are_held(self):
+        require(self.records.servers.get(self.server, "up") == "up")  # a lost replica keeps what it had
         return require(self.seqs) <= self.record.held.keys()
 
     def are_absent(self):
