@@ -398,7 +398,7 @@ class Facts:
     def share(self):
         """Count what any member of a queue group has received on the subject."""
         counts = [self.count_received(member, self.subject) for member in self.members]
-        return self.bound(min(filter(None, counts), default=0), max(counts))
+        return self.bound(min(counts), max(counts))
 
     def receipts(self):
         return Range(
