@@ -89,8 +89,9 @@ def test_sequences_that_a_purge_skips_were_never_stored():
     script = Script()
     script.store(1, 2, 3)
     script.drop("purged", 1, 3)
-    script.drop(SKIPPED, 4, 999)
     script.report(set(), 999)
+    assert (script.record.received, script.record.is_complete) == (3, False)
+    script.drop(SKIPPED, 4, 999)
     assert (script.record.received, script.record.removals) == (3, {"purged": 3})
     assert script.record.is_complete
 

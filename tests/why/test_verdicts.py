@@ -270,7 +270,7 @@ def test_sequences_that_a_purge_jumps_over_are_neither_stored_nor_removed(why):
     )
     state = {"first_seq": 10, "last_seq": 9}
     report = Snap(what="stream", data=stream("S").data | {"kept": "events", "state": state})
-    (answer,) = explain(stream("S"), store("S", 1), store("S", 2), *drops, report)
+    (answer,) = explain(stream("S"), store("S", 1), store("S", 2), drops[0], report, drops[1])
     assert re.findall(r"\d+", answer.sentence) == ["1", "2"]
 
 

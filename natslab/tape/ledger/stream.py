@@ -30,6 +30,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     memory: bool = False
     retention: str = "limits"
     is_mirror: bool = False  # now or before its promotion, so it may have skipped sequences
+    may_have_jumped: bool = False  # a report found it empty at a new sequence, as a purge can leave it
     is_read: bool = True  # natslab reads its messages from its files, in order
     subjects: dict[int, str] = {}  # of the newest sequences
     gaps: list[list[int]] = []  # sorted [first, last] ranges of vacant sequences after `first`
@@ -76,7 +77,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
         causes = Counter({why: n for why, n in self.drops.items() if why not in (SKIPPED, ABSENT)})
         if (unexplained := self._count_unexplained()) < 0:  # some cause is wrong, and it may be any
             causes = Counter({"": causes.total() + unexplained})
-        elif not self.is_mirror:
+        elif not (self.is_mirror or self.may_have_jumped):
             causes[""] += unexplained
         return +causes
 
@@ -93,7 +94,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
     @property
     def is_complete(self) -> bool:
         """Whether it is known of every vacant sequence whether it ever had a message."""
-        return not (self.drops.get(ABSENT) or (self.is_mirror and self._count_unexplained()))
+        may_skip = self.is_mirror or self.may_have_jumped
+        return not (self.drops.get(ABSENT) or (may_skip and self._count_unexplained()))
 
     def _count_unexplained(self) -> int:
         return self._vacant + self.reused - sum(self.drops.values())
@@ -139,6 +141,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
             self.vacate(event.seq, last)
         else:
             self.doubted = self.last
+        self.may_have_jumped = self.may_have_jumped and self._count_unexplained() > 0
         self._clear_doubt()
 
     def apply_report(self, report: StreamReport, t: float) -> None:
@@ -150,6 +153,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
         self.first = max(self.first, self.start)
         if t - self.active >= LAG and counters.last_seq < self.last:
             self._roll_back(counters.last_seq)
+        self.may_have_jumped |= not counters.messages and counters.last_seq > max(self.last, self.start - 1)
         self.last = max(self.last, counters.last_seq)
         if counters.last_seq:
             self.vacate(self.first, counters.first_seq - 1 if counters.messages else counters.last_seq)

@@ -60,7 +60,8 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
         stream.last, stream.is_restoring = max(stream.last, last), False
         yield observation
     record, unseen = context.ledger.ensure_stream(name), last - stream.last
-    is_gapless = not record.is_mirror or record.within(stream.last + 1, last) - record.unlocated == unseen
+    # A sequence without a message may never have had one. If it had, a Store will follow.
+    is_gapless = record.within(stream.last + 1, last) - record.unlocated == unseen
     if unseen > 0 and report.kept == "events" and is_gapless:
         yield Observation("stored", name, "", {}, [(stream.last + 1, last)], unseen, ("",))
         stream.last = last
