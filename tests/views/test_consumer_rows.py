@@ -194,11 +194,11 @@ def test_stream_view_leaves_out_the_consumers_of_mirrors():
 
 def test_long_sequences_get_stretched_dots_without_rings_that_do_not_overlap():
     system = System().create()
-    system.stored["S"] = 9_999_990
-    system.add(Drop(stream="S", why="purged", seq=1, last=9_999_990, count=9_999_990))
-    marks = keyed(draw(fill(12, system).deliver("w", 10_000_002), "stream", width=NARROW))
+    system.stored["S"] = 9_999_999
+    system.add(Drop(stream="S", why="purged", seq=1, last=9_999_999, count=9_999_999))
+    marks = keyed(draw(fill(3, system).deliver("w", 10_000_002), "stream", width=NARROW))
     dots = [
         (mark.x, marks[f"{key}/o"].w) for key, mark in marks.items() if key.startswith("at/") and mark.message
     ]
-    assert len(dots) > 1 and all(b - a >= (w + v) / 2 for (a, w), (b, v) in pairwise(dots))
+    assert len(dots) > 2 and all(b - a >= (w + v) / 2 for (a, w), (b, v) in pairwise(dots))
     assert not any(key.endswith("/timer") for key in marks)

@@ -102,7 +102,7 @@ def choose_columns(stream: Stream, max_columns: int, lead: int = LEAD) -> list[C
         return [Column("gone", s, s) for s in range(oldest - min(max_columns, span), oldest)]
     before = span if last - record.start < max_columns else min(lead, span)
     if before + stream.messages > max_columns:  # stored messages come first
-        before = min(before, max(0, max_columns - MIN_COLUMNS))
+        before = min(before, max(1, max_columns - MIN_COLUMNS))
     budget = max_columns - before
     seqs = list(stream.slots)
     kept = seqs[bisect.bisect(seqs, record.doubted) :]  # any of the earlier ones may be gone
