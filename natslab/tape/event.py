@@ -8,7 +8,7 @@ from typing import Any, Literal, TypeAlias
 import msgspec
 
 #: The server's reasons for terminating a delivery whose message has left the stream.
-_REMOVED = ("Unacknowledged message was deleted", "Message deleted by stream limits")
+REMOVAL_REASONS = ("Unacknowledged message was deleted", "Message deleted by stream limits")
 
 #: Pseudo-sids in the "traffic" Snap: the messages that a connection sent, and those to all its inboxes.
 SENT, INBOXES = 0, -1
@@ -440,7 +440,7 @@ class Ack(Base, tag="ack", kw_only=True, omit_defaults=True):
     @property
     def removed(self) -> bool:
         """Whether this is the server's own "term" for a message that left its stream (2.15.1's text)."""
-        return self.verb == "term" and not self.client and not self.wire and self.reason in _REMOVED
+        return self.verb == "term" and not self.client and not self.wire and self.reason in REMOVAL_REASONS
 
 
 class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
@@ -454,7 +454,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         "events" if they are reconstructed. Or name and gone=True, and in a cluster the `raft_group` that it
         had ("" for none).
     consumer: stream, name, config, delivered and ack_floor (each with consumer_seq and stream_seq),
-        num_ack_pending, num_redelivered, num_waiting, num_pending, paused, push_bound. Or gone=True.
+        num_ack_pending, num_redelivered, num_waiting, num_pending, paused, push_bound, and watched=False
+        if the acks and advisories of its account are not observed. Or gone=True.
     pending: the consumer's state file: stream, consumer, floor and delivered (each [consumer seq, stream
         seq]), pending ([[seq, cseq of the first delivery, Unix time of storing], ...]) and redelivered
         ([[seq, deliveries - 1], ...]). Both lists are ordered by seq; if truncated, `left_out` and
@@ -546,6 +547,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     comparison: the `steps` of the run called `name`, and this run's `verdict`.
     advisory: a message that a server published on $JS.EVENT.>, with `type`. API audits are kept only for
         requests that changed something: subject, request, client, and `purged`, the messages a purge removed.
+        `account` and, for a request that removes something, `domain` complete the stream's name on the tape.
     """
 
     what: str

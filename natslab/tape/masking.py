@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from natslab._util.user_secrets import Masks, Secrets
-from natslab.tape.event import Ack, End, Event, Pub, Snap, Store
+from natslab.tape.event import REMOVAL_REASONS, Ack, End, Event, Pub, Snap, Store
 from natslab.tape.journal import encode_event
 
 # Views parse these, and find names in them.
@@ -105,6 +105,12 @@ def _mask_report(report: Snap, secrets: Secrets, aliases: Aliases) -> dict[str, 
     if report.what in ("fault", "reply ignored") and "payload" in data:
         is_cut = len(data["payload"].encode()) >= _MAX_PAYLOAD
         return {"payload": _mask_payload(data.get("subject", ""), data["payload"], is_cut, secrets, aliases)}
+    if report.what == "announced":
+        terms = [
+            [seq, attempt, reason if reason in REMOVAL_REASONS else secrets.mask(reason)]
+            for seq, attempt, reason in data["terms"]
+        ]
+        return {"terms": terms}
     if report.what == "frame":
         line, newline, body = data["text"].partition("\r\n")
         is_cut = data["size"] > len(data["text"].encode()) + len(newline)

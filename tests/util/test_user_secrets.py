@@ -118,7 +118,9 @@ def test_tape_masks_content_but_keeps_names():
     tape.append(End(of="request", id="", outcome="error", error="orders"))
     tape.append(Ack(stream="orders", consumer="", seq=1, verb="term", reason="orders", wire="+TERM orders"))
     tape.append(Snap(what="connz", data=data))
-    pub, api, end, ack, snap = tape.between(0, 5)
+    tape.append(Snap(what="announced", data={"stream": "orders", "terms": [[1, 1, "orders"]]}))
+    pub, api, end, ack, snap, announced = tape.between(0, 6)
+    assert announced.data == {"stream": "orders", "terms": [[1, 1, "****"]]}
     assert (pub.subject, pub.payload, pub.headers) == (
         "orders",
         b"\xff **** ****",
