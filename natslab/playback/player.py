@@ -36,10 +36,8 @@ READ_BATCH = 2_000  # events read from the tape at once
 KEYFRAME_INTERVAL = 0.008  # initial seconds of folding between two keyframes
 KEYFRAME_RATIO = 6  # a keyframe should save this many times the time that it takes to make
 MAX_INTERVAL = 2 * KEYFRAME_INTERVAL  # seconds; the cap on the interval that KEYFRAME_RATIO asks for
-SPARSE_RATIO, SPARSE_CAP = (
-    30,
-    50,
-)  # when nothing is drawn, the ratio, and the cap as a multiple of MAX_INTERVAL
+SPARSE_RATIO = 30  # replaces KEYFRAME_RATIO when only data is read
+SPARSE_CAP = 50  # the multiple of MAX_INTERVAL that then applies
 MAX_KEYFRAME_BYTES = 24_000_000  # above this, every other keyframe is dropped and the interval doubles
 STOP_WINDOW = 100  # events between two searches for the end of a step
 STEP_TIMEOUT = 0.1  # seconds that a step may block the loop in search of a visible change

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 import time
 from datetime import datetime
 from typing import Any
@@ -28,6 +29,7 @@ BATCH_DELAY = 0.01  # seconds for which advisories are batched before they are e
 MAX_PER_SECOND = 200  # advisories of one type, except for purges and deletions
 MAX_REQUEST_LENGTH = 2_000  # characters
 
+_REMOVING = re.compile(r"\.API\.(?:STREAM\.(?:PURGE|DELETE|MSG\.DELETE)|CONSUMER\.RESET)\.([^.]+)")
 _TYPE_PREFIX = "io.nats.jetstream."
 
 
@@ -152,6 +154,7 @@ class AdvisorySource:
             if audited is None:
                 return
             data = audited | ({} if account == topology.default_account else {"account": account})
+            data |= self._find_audited_domain(advisory, account)
             self._monitor.wake()
             self._report_response(advisory, account, t)
         place = str(advisory.get("server") or advisory.get("leader") or self._infer_server(advisory))
@@ -168,14 +171,22 @@ class AdvisorySource:
         if data.get("action") == "delete":
             self._responses.end(tuple(str(data[key]) for key in ("stream", "consumer") if key in data), t)
 
+    def _find_audited_domain(self, audit: dict[str, Any], account: str) -> dict[str, str]:
+        """Return {"domain": name} if an audit is of a removal from a stream whose name needs its domain."""
+        if (match := _REMOVING.search(str(audit["subject"]))) is None:
+            return {}
+        label, domain = self._fleet.topology.stream_label(account, match[1]), str(audit.get("domain", ""))
+        return {} if self._acks.domains.qualify(label, domain) == label else {"domain": domain}
+
     def _report_response(self, audit: dict[str, Any], account: str, t: float) -> None:
         """Report the stream or consumer that an audited request has created, changed or deleted, if any."""
         response = load_json(audit.get("response") or "{}")
         if name := str(audit["subject"]).partition(".API.STREAM.DELETE.")[2]:
-            self._responses.end_audited(self._fleet.topology.stream_label(account, name), t)
+            label = self._fleet.topology.stream_label(account, name)
+            self._responses.end_audited(self._acks.domains.qualify(label, audit.get("domain", "")), t)
         elif name := find_changed_stream(str(audit["subject"]), response):
             label = self._fleet.topology.stream_label(account, name)
-            # Deletion advisories do not tell apart the streams of one name in several domains.
+            # A stream whose name another domain has taken is left to the polls, which name it.
             server, domain_of = str(audit["server"]), self._fleet.topology.domain_of
             if domain_of(self._monitor.leader((label,)) or server) == domain_of(server):
                 self._responses.add(label, server, response, t)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from natslab.tape.event import Ack, Deliver, Event, Snap, Store
+from natslab.tape.reports import format_stream_suffix
 
 _REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
 _RESET = re.compile(r"\$JS(?:\.[^.]+)?\.API\.CONSUMER\.RESET\.([^.]+)\.[^.]+")
@@ -35,7 +36,7 @@ def _find_audited(event: Event, pattern: re.Pattern[str]) -> str:
     match = pattern.fullmatch(str(data.get("subject", "")))
     if match is None or "request" not in data:
         return ""
-    return f"{match[1]}@{data['account']}" if "account" in data else match[1]
+    return match[1] + format_stream_suffix(data.get("account", ""), data.get("domain", ""))
 
 
 def deleted_stream(event: Event) -> str:

@@ -11,9 +11,6 @@ from natslab.sources.stream_retention import Cause
 from natslab.tape.event import Ack, Deliver, Event, Snap
 from natslab.tape.reports import ConsumerReport, decode_report
 
-#: The reasons with which the server itself terminates a delivery whose message has left the stream.
-_SERVER_TERMS = ("Message deleted by stream limits", "Unacknowledged message was deleted")
-
 
 def note_event(ledger: StreamLedger, event: Event, at: float) -> None:
     """Record an event of unix time `at` as evidence, if it can explain a removal."""
@@ -40,7 +37,7 @@ def note_ack(ledger: StreamLedger, ack: Ack, at: float) -> None:
     if ack.verb in ("ack", "term") and not ack.ignored and ledger.evidence.rules.retention != "limits":
         consumer = ledger.evidence.retention.ensure(ack.consumer, at)
         first = consumer.acked_below.by + 1 if consumer.ack_policy == "all" else ack.seq
-        why = "acked" if ack.verb == "ack" else "" if ack.reason in _SERVER_TERMS else "terminated"
+        why = "acked" if ack.verb == "ack" else "" if ack.removed else "terminated"
         if why == "terminated" and ack.seq not in consumer.acks:  # so it was still there
             ledger.contents.update(ack.seq, ack.seq, is_doubtful=False)
         consumer.note_outcome(ack.seq, Cause(why, at))
@@ -60,7 +57,8 @@ def note_consumer(ledger: StreamLedger, event: Snap, at: float, created: float) 
 def _note_request(ledger: StreamLedger, audit: Snap, at: float) -> None:
     """Record an audited request to purge the stream, or to delete a message."""
     body = audit.data["request"]
-    request = body if isinstance(body, dict) else {}
+    # The server ignores the case of JSON keys.
+    request = {key.lower(): value for key, value in body.items()} if isinstance(body, dict) else {}
     seq = int(request.get("seq") or 0)
     if ".PURGE." not in audit.data["subject"]:
         ledger.note_deletion(seq, at)

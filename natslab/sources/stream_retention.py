@@ -19,9 +19,7 @@ class Cause(NamedTuple):
     """A cause that can have removed a message; `why` is as in `Drop`."""
 
     why: str
-    at: float = (
-        0.0  # the unix time at which it removed the message, if that was still there; 0: only possible
-    )
+    at: float = 0.0  # the unix time at which it removed the message, if still there; 0: only possible
     by: int = 0  # the sequence of the message whose storing brought it about
 
 

@@ -214,6 +214,8 @@ class StreamSource:
             if key in self._emitted and asset.requested < self._started_at.get(asset.leader, -math.inf):
                 continue  # after a restart, what this older report lacks would look lost
             data = consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
+            if len(key) > 1 and not self._is_audited(asset.stream["account"]):
+                data["watched"] = False
             outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
             if len(key) == 1 and self._is_disproved(tracked := self._streams[key[0]]):
                 outdated |= asset.requested > tracked.dropped_at + REPORT_LAG
@@ -332,7 +334,6 @@ class StreamSource:
 
         `account` is "" if an audit has described the stream.
         """
-        is_audited = not account or account in self._fleet.accounts.application_accounts
         tracked = self._streams[name] = TrackedStream(
             self._tape,
             name,
@@ -340,11 +341,15 @@ class StreamSource:
             self._tape.started + since,
             last,
             PlainPublishes(self._plain, since),
-            is_audited=is_audited,
+            is_audited=not account or self._is_audited(account),
         )
         if since < 0:
             tracked.ledger.evidence.note_blind(self._tape.started)
         return tracked
+
+    def _is_audited(self, account: str) -> bool:
+        """Return whether the advisories and acks of an account are observed."""
+        return account in self._fleet.accounts.application_accounts
 
     def _apply_early(self, since: float) -> None:
         """Apply the events that have waited for their stream, except those from before tape time `since`."""

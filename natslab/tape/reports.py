@@ -138,6 +138,7 @@ class ConsumerReport(msgspec.Struct):
     num_pending: int = 0
     paused: bool = False
     push_bound: bool | None = None
+    watched: bool = True
 
 
 class StateFile(msgspec.Struct):
@@ -178,6 +179,11 @@ class Request(msgspec.Struct):
     no_erase: bool = False
 
 
+def format_stream_suffix(account: str, domain: str) -> str:
+    """Return what an audit's `account` and `domain` add to the name of its stream, such as "@SHOP"."""
+    return "".join(f"@{part}" for part in (account, domain) if part)
+
+
 class Advisory(msgspec.Struct):
     """The Snap "advisory"."""
 
@@ -190,6 +196,7 @@ class Advisory(msgspec.Struct):
     reason: str = ""
     state: StreamCounters | None = None
     account: str = ""
+    domain: str = ""
     subject: str = ""
     request: Request | str | None = None
     client: object = ""  # in an audit, its label

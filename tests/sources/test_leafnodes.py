@@ -108,3 +108,17 @@ def test_same_named_consumers_in_two_domains_are_kept_apart(lab: Lab) -> None:
         assert counts == {"JOBS/crew": (1, {"you": 1}, 0), "JOBS@edge1/crew": (3, {"you": 3}, 0)}
 
     soon(lab, check)
+
+
+def test_a_purge_in_one_domain_leaves_the_same_named_stream_of_another_alone(lab: Lab) -> None:
+    for domain in "hub", "edge1":
+        lab.run(f"stream add LOGS --subjects {domain}.log --storage memory --defaults --js-domain {domain}")
+        lab.settle()
+        lab.run(f"pub {domain}.log x --count 3 -J")
+    lab.run("stream purge LOGS --force --js-domain edge1")
+
+    def check() -> None:
+        streams = lab.view("stream").state.ledger.streams
+        assert (streams["LOGS"].drops, sum(streams["LOGS@edge1"].drops.values())) == ({}, 3)
+
+    soon(lab, check)

@@ -205,6 +205,13 @@ def test_requests_whose_body_was_not_seen_explain_removals():
     assert story.rest(3, 1) == {"deleted": 1, "purged": 1}
 
 
+def test_keys_of_a_request_count_in_any_case():
+    story = Story("aba")
+    data = {"subject": "$JS.API.STREAM.PURGE.S", "request": {"Filter": "b"}, "purged": 1}
+    story.note(Snap(what="advisory", data=data))
+    assert story.rest(1, 2) == {"purged": 1} and story.removals[0].seq == 2
+
+
 def test_rollup_removes_its_subject():
     story = Story("aba", allow_rollup_hdrs=True)
     story.ledger.roll_up("a", Cause("rollup", story.now, 3))
@@ -316,3 +323,44 @@ def test_ttl_that_the_server_raises_for_its_markers_does_not_run_out_early():
     story.store("a", ttl=1.0)
     story.store("bcd")
     assert story.rest(1, 4) == {}
+
+
+def test_purge_that_keeps_the_newest_does_not_explain_their_later_expiry():
+    story = Story("ab", files=True, allow_msg_ttl=True)
+    story.store("c", ttl=3)
+    story.purge(1, keep=2)
+    story.now += 5
+    story.ledger.vacate(3, 3, story.now)
+    assert story.settle() == {}
+    assert story.rest(2, 1) == {"purged": 1, "ttl": 1}
+
+
+def test_message_that_never_expires_is_not_blamed_on_max_age():
+    story = Story(max_age=NS, allow_msg_ttl=True)
+    story.store("a", ttl=-1)
+    assert story.rest(2, 0) == {"": 1}
+
+
+def test_limit_stays_possible_when_an_ack_and_a_new_message_have_crossed():
+    story = Story("aa", max_msgs=2, retention="workqueue")
+    story.ack(2)
+    story.ledger.add(Run(3, 3, story.now + 0.001, story.now + 0.001, "a", 10, 0.0))
+    assert story.rest(3, 1) == {"acked": 1, "max_msgs": 1}
+
+
+def test_forgotten_terms_are_not_taken_for_acks(monkeypatch):
+    monkeypatch.setattr("natslab.sources.stream_retention.MAX_SEQUENCES", 2)
+    story = Story("aaa", retention="workqueue")
+    story.consumer(delivered=(3, 3))
+    for seq in 1, 2, 3:
+        story.ack(seq, verb="term")
+    assert story.rest(4, 0) == {"": 3}
+
+
+def test_gap_among_merged_messages_is_not_removed_again(monkeypatch):
+    monkeypatch.setattr(stream_contents, "MAX_RUNS", 10)
+    story = Story("aaaa")
+    story.ledger.note_deletion(2, story.tick())
+    story.settle()
+    story.store("a" * 10)
+    assert story.rest(15, 0) == {"deleted": 1, "": 13}

@@ -603,6 +603,11 @@ def test_stream_of_an_account_from_the_configuration_is_reported() -> None:
         lab.settle(TIMEOUT)
         stores = [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
         assert [(store.stream, store.payload) for store in stores] == [("SALES@SHOP", b"tea")]
+        lab.run("consumer add SALES books --pull --defaults --user till --password x7Gq92kdAb")
+        lab.run("consumer next SALES books --term --user till --password x7Gq92kdAb")
+        run(lab._monitor.poll())
+        lab.settle(TIMEOUT)
+        assert lab.view("acks").state.totals("SALES@SHOP", "books").acked == 0  # its term is not observed
 
 
 @pytest.mark.slow

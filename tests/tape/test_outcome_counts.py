@@ -198,3 +198,76 @@ def test_a_burst_in_memory_ends_with_the_servers_count_in_any_order(order):
     for i in order:
         steps[i]()
     assert (story.totals.ack_pending, story.totals.terminated, story.totals.acked) == (300, 300, 300)
+
+
+@pytest.mark.parametrize("max_deliver", [-1, 1])
+def test_a_delivery_to_a_client_that_had_just_left_is_no_further_message(max_deliver):
+    story = Story(100, max_deliver=max_deliver)
+    announce(story, may_redeliver=False)
+    story.report(100, 100, dseq=103, dfloor=103)
+    assert story.totals.acked == 100
+
+
+def test_no_ack_is_inferred_in_an_account_whose_terms_are_not_observed():
+    story = Story(5)
+    data = {"stream": "ORDERS", "name": "billing", "watched": False}
+    story.emit(Snap(what="consumer", place="n1", data=data))
+    story.report(5, 5)
+    assert (story.totals.acked, story.totals.unknown) == (0, 5)
+
+
+def test_a_cumulative_ack_does_not_hide_a_message_that_the_state_file_shows_as_exhausted():
+    story = Story(5, ack_policy="all", max_deliver=2)
+    story.deliver(1)
+    story.answer("ack", 1)
+    story.file(1, 3, [3], {2: 2}, dseq=4)
+    assert story.totals.exhausted == 1
+
+
+def test_an_exhausted_message_is_not_said_to_remain_if_it_is_unknown_which_have_left():
+    story = Story(5, max_deliver=1, stream={"storage": "memory"})
+    story.deliver(1, 2, 3)
+    story.answer("ack", 1, 3)
+    story.answer("exhausted", 2)
+    story.rest(3)
+    assert "remains" in acks.describe(story.state)[0]
+    story.stream(5, deleted=1, storage="memory")
+    assert "remains" not in acks.describe(story.state)[0]
+
+
+def test_a_gap_before_the_consumers_creation_is_no_acked_message():
+    story = Story(10, consumer="", stream={"deleted": 2})
+    story.add("billing")
+    story.report(10, 10, dseq=11, dfloor=11)
+    assert (story.totals.acked, story.totals.is_exact) == (0, False)
+
+
+def test_a_delivery_that_two_sources_report_counts_once():
+    story = Story(3)
+    story.deliver(1, 2)
+    story.deliver(2, cseq=2, attempt=1)
+    story.report(2, 2, dseq=3, dfloor=3)
+    assert (count(story).acked, count(story).redeliveries) == (2, 1)
+
+
+def test_no_ack_is_inferred_from_before_the_first_report():
+    story = Story(5, consumer="")
+    story.configs["billing"] = {"max_deliver": 1}
+    story.report(5, 5)
+    assert (story.totals.acked, story.totals.unknown) == (0, 5)
+
+
+def test_a_late_term_of_a_message_that_is_counted_already_changes_nothing(monkeypatch):
+    monkeypatch.setattr("natslab.views.acks.state.MAX_TRACKED", 60)
+    story = Story(200)
+    for seq in range(1, 201):
+        story.deliver(seq)
+        story.answer("ack", seq)
+    story.answer("term", 1)
+    assert (story.totals.acked, story.totals.terminated) == (200, 0)
+
+
+def test_a_push_consumer_can_always_have_redelivered():
+    announcements = Announcements()
+    announcements.apply_report({"config": {"ack_wait": 30 * 10**9, "deliver_subject": "push"}}, 1_000, 1_000)
+    assert announcements.may_redeliver

@@ -115,7 +115,8 @@ async def _acknowledge(
         )
     config = after["config"]
     outcome = _OUTCOMES[kind] + (f", not before {format_ns(round(delay * 1e9))} from now" if delay else "")
-    if kind == "nak" and 0 < config.get("max_deliver", -1) <= message.attempt:
+    is_last_delivery = 0 < config.get("max_deliver", -1) <= message.attempt
+    if kind == "nak" and is_last_delivery:
         outcome = "negatively acknowledged; it has reached max_deliver, so it will not be redelivered"
     wire = body.decode("utf-8", "replace")
     result = Text(f"{name}: {outcome}", stream=stream, consumer=consumer, seq=seq, verb=kind, wire=wire)
@@ -140,7 +141,7 @@ async def _acknowledge(
         result.notes.append(
             (_NO_EFFECT_NOTE if has_limits else _REMOVED_NOTE).format(seq=seq, stream=one_line(stream))
         )
-    elif wait and age > wait and not 0 < config.get("max_deliver", -1) <= message.attempt:
+    elif wait and age > wait and not is_last_delivery:
         result.notes.append(
             f"the ack wait ({format_ns(round(wait * 1e9))}) had expired, so the message was or was about "
             f"to be redelivered. This {kind} also applies to that delivery."

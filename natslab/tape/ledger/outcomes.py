@@ -94,12 +94,12 @@ def _count_messages(ledger: Ledger, consumer: Consumer, at_least: int) -> tuple[
     if consumer.seen_firsts + consumer.seen_repeats == deliveries:
         return consumer.seen_firsts, True
     at_most = max(0, deliveries - max(consumer.repeats, consumer.seen_repeats))
-    if max(at_least, consumer.seen_firsts) >= at_most or consumer.max_deliver == 1:
+    if max(at_least, consumer.seen_firsts) >= at_most:
         return min(deliveries, max(at_least, at_most)), True
-    if not consumer.may_redeliver and consumer.is_watched:
-        return at_most, True
-    passed = _count_passed(ledger, consumer)
-    return (passed, True) if passed is not None and at_least <= passed <= at_most else (at_most, False)
+    # This comes first, because the server also counts a delivery to a client that had just left.
+    if (passed := _count_passed(ledger, consumer)) is not None and at_least <= passed <= at_most:
+        return passed, True
+    return at_most, consumer.max_deliver == 1 or (consumer.is_watched and not consumer.may_redeliver)
 
 
 def _count_passed(ledger: Ledger, consumer: Consumer) -> int | None:

@@ -96,6 +96,8 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     consumer = ensure_consumer(ledger, stream, name)
     if is_new and report.delivered.consumer_seq:
         consumer.is_watched, consumer.skips_messages = False, True  # its past is not on the tape
+    if not report.watched:
+        consumer.is_watched, consumer.inferred_acks = False, 0
     _set_leader(consumer, event.place)
     filters = consumer.filters
     if event.data.get("config"):

@@ -228,8 +228,8 @@ def ack_preceding(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
             ledger.entries.append(Entry("covered", consumer.stream, consumer.name, seq))
         elif cell.label == "settled" and event.t - cell.t < REMOVAL_LAG:
             cell.guessed = False  # the report of this ack came first
-    covered = sum(min(b, event.seq - 1) - a + 1 for a, b in consumer.runs if a < event.seq)
-    count_retired(consumer, "acked", covered)
+    if covered := sum(min(b, event.seq - 1) - a + 1 for a, b in consumer.runs if a < event.seq):
+        count_retired(consumer, "acked", covered)
     consumer.runs = [[max(a, event.seq), b] for a, b in consumer.runs if b >= event.seq]
     consumer.floor = max(consumer.floor, min(event.seq, consumer.delivered))
 

@@ -23,7 +23,14 @@ from natslab.tape.observations.settings import (
     reduce_config,
 )
 from natslab.tape.observations.texts.kinds import CHANGE, DAMAGE, DETAIL
-from natslab.tape.reports import Advisory, ConsumerReport, Request, StreamReport, decode_report
+from natslab.tape.reports import (
+    Advisory,
+    ConsumerReport,
+    Request,
+    StreamReport,
+    decode_report,
+    format_stream_suffix,
+)
 
 _AUDITED = re.compile(r"\.API\.(?:STREAM|CONSUMER)\.(?:DURABLE\.)?(CREATE|UPDATE|DELETE)\.([^.]+)\.?([^.]*)")
 _UNPINNED = {"admin": "An unpin was requested", "timeout": "It had not fetched within the priority timeout"}
@@ -188,12 +195,12 @@ def on_advisory(context: Context, event: Snap) -> Iterator[Observation]:
 
 
 def _on_audit(context: Context, report: Advisory, t: float) -> Iterator[Observation]:
-    account, client = f"@{report.account}" if report.account else "", str(report.client)
+    suffix, client = format_stream_suffix(report.account, report.domain), str(report.client)
     if name := report.subject.partition(".API.STREAM.MSG.DELETE.")[2]:
         if isinstance(body := report.request, Request):
-            remember(context.ensure_stream(name + account).deleters, body.seq, (client, not body.no_erase))
+            remember(context.ensure_stream(name + suffix).deleters, body.seq, (client, not body.no_erase))
     elif request := _AUDITED.search(report.subject):
-        name = request[2] + account
+        name = request[2] + suffix
         kinds = "deleted" if request[1] == "DELETE" else "created,settings changed"
         known = context.streams.get(name)
         if kinds == "deleted" and not request[3] and known and t - known.changed > AUDIT_LAG:

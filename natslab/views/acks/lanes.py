@@ -15,7 +15,7 @@ from natslab.tape.ledger.records import SETTLED, Attempt, Cell, Consumer
 from natslab.views.acks import analysis, margin
 from natslab.views.acks.mosaic import draw_bars
 from natslab.views.acks.plan import GRID, LEFT, MAX_ROWS, Plan, count_attempt_rows
-from natslab.views.acks.state import State, compute_totals, find_drawn_state
+from natslab.views.acks.state import State, compute_totals, find_drawn_state, is_certainly_stored
 from natslab.views.acks.summary import (
     STATE_LABELS,
     format_attempt,
@@ -506,7 +506,7 @@ class Lanes:
         if status == "expired":
             text += " (≈ inferred, because the server does not report ack timeouts)"
         if status == "exhausted":
-            is_kept = self.plan.stream.holds(seq)
+            is_kept = is_certainly_stored(self.plan.stream, seq)
             text += f"; it {'remains in the stream but ' * is_kept}will not be redelivered"
         if last is not None and last.reason:
             text += f" ({short_name(last.reason, 60)})"

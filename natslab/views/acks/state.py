@@ -135,6 +135,11 @@ def has_only_acks_without_cells(state: State, consumer: Consumer) -> bool:
     return not (has_other_ends or compute_totals(state, consumer).unknown or consumer.unlisted)
 
 
+def is_certainly_stored(stream: Stream, seq: int) -> bool:
+    """Return whether a stream holds a message, and has lost none of which only the number is known."""
+    return stream.holds(seq) and not stream.unlocated
+
+
 def find_drawn_state(state: State, consumer: Consumer, seq: int) -> str:
     """Return a message's status at `state.now`, with "acked" for a settled one if the counts prove that."""
     if (cell := consumer.cells.get(seq)) is not None:

@@ -13,9 +13,10 @@ from natslab.views._contract import (
     describe_outage,
     describe_staleness,
 )
+from natslab.views._counts import Count
 from natslab.views.acks import analysis
 from natslab.views.acks.plan import Plan, build_plan
-from natslab.views.acks.state import State, Totals, compute_totals, unsettled_cells
+from natslab.views.acks.state import State, Totals, compute_totals, is_certainly_stored, unsettled_cells
 
 MAX_LISTED_CLIENTS = 50
 
@@ -102,7 +103,7 @@ def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | Non
         attempts = "all delivery attempts"
     it, stays = ("it", "it remains") if single else ("them", "they remain")
     lead = f"{format_messages(seqs)} used {attempts}"
-    is_kept = all(map(state.streams[consumer.stream].holds, seqs))
+    is_kept = all(is_certainly_stored(state.streams[consumer.stream], seq) for seq in seqs)
     sentence = first_fitting(
         *[f"{lead}: {stays} in the stream, but {name} will not redeliver {it}."] * is_kept,
         f"{lead}, so {name} will not redeliver {it}.",
@@ -375,7 +376,7 @@ def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) 
     ):
         if count:
             is_lower_bound = totals.unknown > 0 and name.startswith("acked")
-            parts.append(f"{'at least ' * is_lower_bound}{format_int(count)} {name}")
+            parts.append(f"{Count(count, not is_lower_bound).format()} {name}")
     if totals.unknown:
         parts.append(f"{'at most ' * (not totals.is_exact)}{format_int(totals.unknown)} no longer pending")
     if consumer.resumes and consumer.dseq:
@@ -466,7 +467,7 @@ def table(state: State) -> Table:
 def _list_clients(consumer: Consumer) -> str:
     """Return the names of a consumer's first clients, and the number of the others."""
     names, more = list(consumer.clients)[:MAX_LISTED_CLIENTS], len(consumer.clients) - MAX_LISTED_CLIENTS
-    rest = f" and {'at least ' * consumer.has_more_clients}{format_int(more)} more" if more > 0 else ""
+    rest = f" and {Count(more, not consumer.has_more_clients).format()} more" if more > 0 else ""
     return ", ".join(names) + rest
 
 

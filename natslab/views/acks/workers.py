@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from natslab._util.text import format_int, natural_key, pluralize
+from natslab._util.text import format_int, natural_key
 from natslab.drawing.pen import Pen
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.ledger.records import Consumer
 from natslab.tape.observations.observation import format_seqs, is_user, merge_ranges
 from natslab.views._consumer_rows import is_abandoned
+from natslab.views._counts import Count
 from natslab.views.acks.state import State, unsettled_cells
 
 MIN_BURST = 100  # deliveries to one worker, beyond which a burst may only have been counted
@@ -94,6 +95,6 @@ def draw_workers(
         )
         pen.add(box.group(f"{short_name(name, 60)}: {', '.join(lines)}.", state=facts))
     if more := len(holdings) - len(names):
-        text = f"and {'at least ' * consumer.has_more_clients}{pluralize(more, 'more worker')}"
+        text = f"and {Count(more, not consumer.has_more_clients).format('more worker')}"
         pen.label("more/workers", EDGE, top + HEIGHT + 16, text, "t12 ink3")
     return top + HEIGHT + 18 * bool(more)

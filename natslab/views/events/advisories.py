@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from natslab._util.jetstream_protocol import strip_domain
+from natslab.tape.reports import format_stream_suffix
 
 #: The action of a stream or consumer advisory -> verb.
 _ACTIONS = {"create": "created", "delete": "deleted", "modify": "changed"}
@@ -82,8 +83,9 @@ def _parse_audit(data: dict[str, Any]) -> Found | None:
     """
     parts = strip_domain(str(data.get("subject", ""))).removeprefix("$JS.API.").split(".")
     client = str(data.get("client") or "")
-    if "account" in data and len(parts) > 2 and parts[0] in ("STREAM", "CONSUMER"):
-        parts[-1 if parts[0] == "STREAM" else -2] += f"@{data['account']}"
+    if len(parts) > 2 and parts[0] in ("STREAM", "CONSUMER"):
+        suffix = format_stream_suffix(data.get("account", ""), data.get("domain", ""))
+        parts[-1 if parts[0] == "STREAM" else -2] += suffix
     match parts:
         case ["STREAM", "PURGE", stream]:
             count = int(data.get("purged") or 0)

@@ -6,6 +6,7 @@ from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import first_fitting, join_note, short_name
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._counts import Count
 from natslab.views._faults import is_fault
 from natslab.views.slow.state import Lane, State, select_lanes
 
@@ -130,7 +131,7 @@ def describe(state: State) -> tuple[str, str]:
 def format_omitted(state: State) -> str:
     """Return "and N more" for the lanes that are not drawn; "" if all are drawn."""
     omitted = len(state.lanes) - len(select_lanes(state))
-    return f"and {'at least ' * state.has_dropped_lanes}{omitted} more" if omitted else ""
+    return f"and {Count(omitted, not state.has_dropped_lanes).format()} more" if omitted else ""
 
 
 def table(state: State) -> Table:
