@@ -91,8 +91,8 @@ class Contents:
             self.messages -= 0 if run.is_doubtful else run.count
         return taken
 
-    def update(self, first: int, last: int, **changes: bool) -> None:
-        """Set flags of the runs from `first` to `last`."""
+    def update(self, first: int, last: int, **changes: float | None) -> None:
+        """Set fields of the runs from `first` to `last`."""
         self._replace(first, last, changes)
 
     def shrink(self) -> None:
@@ -127,7 +127,7 @@ class Contents:
         end = bisect_left(self.runs, last, start, key=_last)
         return slice(start, end + (end < len(self.runs) and self.runs[end].first <= last))
 
-    def _replace(self, first: int, last: int, changes: dict[str, bool] | None) -> list[Run]:
+    def _replace(self, first: int, last: int, changes: dict[str, float | None] | None) -> list[Run]:
         """Change the runs from `first` to `last`, or with None remove them; return them as they were."""
         place = self._locate(first, last)
         old = self.runs[place]

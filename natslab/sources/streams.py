@@ -103,18 +103,16 @@ class StreamSource:
     def before_delivery(self, attempt: Attempt, delivery: Delivered) -> None:
         """Before a delivery goes on the tape, append the message's Store event if that is still missing.
 
-        For a file stream this reads the new records. Otherwise the delivery describes the message.
+        For a file stream this reads the new records. If none has it, the delivery describes the message.
         Does nothing for an untracked stream.
         """
         tracked = self._streams.get(attempt.stream)
-        if tracked is None:
+        if tracked is not None and attempt.seq <= tracked.ledger.last:
             return
-        if tracked.ledger.last < attempt.seq:
-            self._read_tape()  # only their PubAcks tell of messages that are already gone
-            if tracked.blocks is not None:
-                tracked.read_files()
-            elif tracked.created or tracked.config.get("storage") == "memory":
-                tracked.add_delivered(attempt.seq, attempt.at, delivery.subject, delivery.size)
+        self._read_tape()  # it may tell of the stream, and only their PubAcks tell of messages that are gone
+        if tracked := self._streams.get(attempt.stream):
+            tracked.read_files()
+            tracked.add_delivered(attempt.seq, attempt.at, delivery.subject, delivery.size)
 
     def note_term(self, term: Ack) -> None:
         """Record the advisory of a term as evidence. The tape lacks those of a fast consumer."""

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable
 from itertools import groupby
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from natslab._system.clock import SERVER_CLOCK_STEP
 from natslab._util.subjects import matches
@@ -35,13 +35,12 @@ _Headers = dict[str, str]
 _first = attrgetter("run.first")
 
 
-class _Announced:
+class _Announced(NamedTuple):
     """Messages that a PubAck or a delivery has shown, and the headers that the stream acts on."""
 
-    __slots__ = ("headers", "run")
-
-    def __init__(self, run: Run, headers: _Headers) -> None:
-        self.run, self.headers = run, headers
+    run: Run
+    headers: _Headers
+    size: int | None = None  # of a delivered message, which gets a Store unless the files still have it
 
 
 class TrackedStream:
@@ -128,18 +127,27 @@ class TrackedStream:
         return subject, count_bytes(self.config, subject, publish.headers, publish.size)
 
     def add_delivered(self, seq: int, at: float, subject: str, size: int) -> None:
-        """Append a Store for a message that was stored at unix time `at`, unless the tape has one."""
+        """See that a message which was stored at unix time `at` gets a Store, unless the tape has one."""
         index = bisect_left(self._announced, seq + 1, key=_first)
         if seq > self.ledger.last and not (index and seq <= self._announced[index - 1].run.last):
-            self._emit_store(max(0.0, at - self._tape.started), seq, subject=subject, size=size)
-            self._announce(_Announced(Run(seq, seq, at, at, subject, was_kept=True), {}))
+            run = Run(seq, seq, at, at, subject, was_kept=True)
+            if not self._awaits_files:
+                self._emit_delivered(run, size)
+            self._announce(_Announced(run, {}, size if self._awaits_files else None))
+
+    @property
+    def _awaits_files(self) -> bool:
+        """Whether its files are read, or may be once a poll has listed it."""
+        return self.blocks is not None or (not self.created and self.config.get("storage") == "file")
+
+    def _emit_delivered(self, run: Run, size: int) -> None:
+        self._emit_store(max(0.0, run.since - self._tape.started), run.last, subject=run.subject, size=size)
 
     def _announce(self, announced: _Announced) -> None:
         """Keep messages until it is their turn. That is at once, unless files or earlier ones are awaited."""
         if announced.run.last > self.ledger.last and len(self._announced) < MAX_ANNOUNCED:
             insort(self._announced, announced, key=_first)
-        is_unlisted_file = not self.created and self.config.get("storage") == "file"
-        if self.blocks is None and (self.ledger.evidence.rules.has_limit or not is_unlisted_file):
+        if self.blocks is None and (self.ledger.evidence.rules.has_limit or not self._awaits_files):
             self.add_announced()
 
     def add_announced(self, last: float = math.inf, *, is_gone: bool = False) -> None:
@@ -150,6 +158,8 @@ class TrackedStream:
             if run.first > ledger.last + 1 or ledger.last >= last:
                 break
             if run.last > ledger.last:
+                if announced.size is not None:
+                    self._emit_delivered(run, announced.size)
                 run = run.cut(ledger.last + 1, int(min(run.last, last)))
                 is_split = run.subject and ledger.evidence.rules.max_msgs_per_subject and run.count > 1
                 self._bulk_end = run.last if run.count > 1 else self._bulk_end
@@ -322,18 +332,19 @@ class TrackedStream:
             self.ledger.vacate(raw.seq, raw.seq, now)
 
     def _add_message(self, raw: RawRecord) -> None:
-        """Append a Store for one record, and add it to the ledger unless its PubAck has done that."""
+        """Append a Store for one record, and add it to the ledger, or correct what its PubAck has added."""
         message, at = decode_message(raw), raw.at / 1e9
         is_new = raw.seq > self.ledger.last
         if is_new or self.ledger.contents.list_within(raw.seq, raw.seq):  # otherwise the tape has its Drop
             self._fill(raw.seq - 1, self._date_copy(at), is_gone=True)
             fields = message._asdict()
             self._emit_store(max(0.0, self._date_stamp(at)), raw.seq, size=raw.size, **fields)
+        headers = dict(message.headers)
+        run = _describe(raw.seq, at, at, message.subject, raw.length, headers, was_kept=True)
         if is_new:
-            headers = dict(message.headers)
-            self._add(
-                _describe(raw.seq, at, at, message.subject, raw.length, headers, was_kept=True), headers
-            )
+            self._add(run, headers)
+        else:  # the server may have raised the TTL that the publisher asked for
+            self.ledger.contents.update(raw.seq, raw.seq, ttl=run.ttl)
 
     def _add_bulk(self, records: list[RawRecord]) -> None:
         """Append one Store for consecutive records, and add them with the details that the rules need."""

@@ -74,6 +74,23 @@ def test_limit_applies_to_messages_whose_stream_is_deleted_before_they_are_read(
     run(go())
 
 
+def test_delivery_describes_a_message_whose_file_is_never_read():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await stop_polling(w)
+            await js.add_stream(name="S", subjects=["s.*"], retention="workqueue")
+            await until(lambda: w.all(Snap, what="stream"))
+            await js.publish("s.1", b"tea")
+            jobs = await (await w.hub.connect("a", w.fleet.login())).jetstream().pull_subscribe("s.*", "c")
+            await (await jobs.fetch(1, TIMEOUT))[0].ack_sync()
+            await until(lambda: w.all(Deliver))
+            await js.delete_stream("S")
+            await until(lambda: w.all(Store))
+            assert [(store.seq, store.subject, store.size) for store in w.all(Store)] == [(1, "s.1", 3)]
+
+    run(go())
+
+
 def test_limit_of_a_new_stream_needs_no_poll_and_is_reported_once():
     async def go():
         async with watching() as w:
