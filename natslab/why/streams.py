@@ -49,9 +49,7 @@ class StreamFates:
                 self.removed.setdefault(seq, drop)
         self.ledger, self.lives = history.context.ledger, history.lives.get(name, {})
         record = self.ledger.streams.get(name) or Stream(name)
-        self.kept = {
-            seq: e.subject for seq, e in self.stored.items() if seq > record.doubted and record.holds(seq)
-        }
+        self.kept = {seq: e.subject for seq, e in self.stored.items() if record.surely_holds(seq)}
         existing = {key: each for key, each in self.stream.consumers.items() if each.exists}
         self.records = {
             each.name: each

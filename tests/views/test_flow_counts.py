@@ -281,3 +281,9 @@ def test_a_kill_is_not_called_a_crash(code, status):
     system = System().connect("worker", "jobs").connect("porter", "jobs").kill("porter")
     system.snap("program", {"client": "worker", "state": "exited", "code": code})
     assert [system.state.clients[name].status for name in ("porter", "worker")] == ["killed", status]
+
+
+def test_no_dot_stands_for_a_message_that_may_be_gone():
+    system = System().create().store().store().add(Drop(stream="S", why="purged", count=1)).store()
+    assert system.dots("msg/S/") == [(3, "stored")]
+    assert mentions(keyed(system.draw())["older/stream/S"].title, 1)

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from natslab.tape.event import Conn, Deliver, End, Pub, Recv, Sub
+from natslab.tape.event import Conn, Deliver, End, Pub, Recv, Store, Sub
 from natslab.views import kv, requests, routing
 from natslab.views.requests.summary import describe_outcome
 from tests.views.replay import Replay
@@ -52,3 +52,18 @@ def test_inboxes_with_a_custom_prefix_are_not_listed(fields):
     replay = Replay(routing).add(*(Sub(client="app", sid=n, subject=s) for n, s in enumerate(subjects, 1)))
     replay.add(Recv(id="", client="app", sid=1, subject="orders.new", **fields))
     assert [sub.subject for sub in replay.state.subscriptions] == subjects[2:]
+
+
+def test_push_client_of_a_replaced_consumer_is_counted_once():
+    replay = Replay(routing).snap("stream", {"name": "S", "config": {"subjects": ["s"]}})
+    consumer = {"stream": "S", "name": "c"}
+    replay.snap("consumer", consumer | {"config": {"deliver_subject": "push"}})
+    replay.add(
+        Sub(client="app", sid=1, subject="push"),
+        Pub(id="1", client="shop", subject="s"),
+        Store(stream="S", seq=1, subject="s"),
+        Recv(id="", client="app", sid=1, subject="s", reply="$JS.ACK.S.c.1.1.1.1.0"),
+        Deliver(stream="S", consumer="c", seq=1, cseq=1, client="app", sid=1, subject="s"),
+    )
+    replay.snap("consumer", consumer | {"gone": True}).snap("consumer", consumer | {"config": {}})
+    assert [row[4] for row in routing.table(replay.state).rows if row[0] in ("app", "all")] == ["1", "1"]

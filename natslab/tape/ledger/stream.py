@@ -111,9 +111,13 @@ class Stream(msgspec.Struct, omit_defaults=True):
         return b - a + 1 - sum(max(0, min(b, y) - max(a, x) + 1) for x, y in touching)
 
     def holds(self, seq: int) -> bool:
-        """Return whether a sequence was assigned, and is not known to be vacant. See also `doubted`."""
+        """Return whether a sequence was assigned, and is not known to be vacant."""
         i = bisect_left(self.gaps, [seq + 1])
         return self.first <= seq <= self.last and not (i and seq <= self.gaps[i - 1][1])
+
+    def surely_holds(self, seq: int) -> bool:
+        """Return whether it `holds` a sequence that cannot be among removals which were only counted."""
+        return seq > self.doubted and self.holds(seq)
 
     def apply_store(self, event: Store) -> bool:
         """Record that messages were stored, and return whether that is news: several sources report each."""

@@ -44,7 +44,8 @@ def draw_belt(options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
     if not stream.messages:
         text = describe_removals(stream) or "empty"
         yield label(f"removed/{row.key}", row.text_x, y + 4, text, "t11 ink3", max_width=row.text_width)
-    if older := stream.within(0, row.sequences[0] - 1) if row.sequences else 0:
+    older = stream.within(0, row.sequences[0] - 1) - stream.unlocated if row.sequences else 0
+    if older > 0:
         title = f"{pluralize(older, 'older message is', 'older messages are')} not drawn."
         yield label(f"older/{row.key}", row.text_x - 8, y + 1, "…", "t11 ink2", title=title)
     for seq in row.sequences:

@@ -168,7 +168,7 @@ def _draw_replica(state: State, plan: Plan, group: raft.Group, name: str) -> Ite
     if stored and (stream := state.ledger.streams.get(group.stream)):
         newest = range(stored.last, max(stored.first - 1, stored.last - 100), -1)
         is_complete = stored.last < stream.last and stored.messages == stored.last - stored.first + 1
-        sequences = [seq for seq in newest if is_complete or stream.holds(seq)]
+        sequences = [seq for seq in newest if is_complete or stream.surely_holds(seq)]
     for seq in reversed(sequences[: max(0, room - 4 * bool(uncommitted))]):
         number, key = channel.find_number(seq), f"msg/{group.stream}/{seq}@{name}"
         title = f"{name_message(plan.options, number)} is stored at sequence {format_int(seq)}."

@@ -124,13 +124,13 @@ def _list_remarks(consumer: Consumer) -> list[str]:
 def _rank_sequences(stream: Stream, consumer: Consumer | None, room: int) -> list[int]:
     """Return a consumer's most telling messages: the unacked ones, then those around its position."""
     cells = consumer.cells.values() if consumer and consumer.waiting else ()
-    unacked = heapq.nsmallest(room - 1, (cell.seq for cell in cells if cell.waits and stream.holds(cell.seq)))
+    unacked = heapq.nsmallest(room - 1, filter(stream.surely_holds, (c.seq for c in cells if c.waits)))
     front = max(stream.first - 1, consumer.delivered if consumer and consumer.dseq else stream.last)
 
     def is_wanted(seq: int) -> bool:
         if not (consumer and consumer.filters and seq in stream.subjects):
-            return stream.holds(seq)
-        return stream.holds(seq) and consumer.wants(stream.subjects[seq])
+            return stream.surely_holds(seq)
+        return stream.surely_holds(seq) and consumer.wants(stream.subjects[seq])
 
     ahead = filter(is_wanted, range(front + 1, min(stream.last, front + _MAX_SCANNED) + 1))
     earlier = range(front, max(stream.first - 1, front - _MAX_SCANNED), -1)
@@ -146,4 +146,4 @@ def _choose_sequences(stream: Stream, consumers: list[Consumer], room: int) -> t
     ranked = [*dict.fromkeys(filter(None, candidates))][:room]
     if len(ranked) == room and stream.within(max(ranked) + 1, stream.last):
         ranked.pop()  # the count of the newer ones takes its place
-    return sorted(ranked), stream.within(max(ranked, default=0) + 1, stream.last)
+    return sorted(ranked), stream.within(max(ranked) + 1, stream.last) if ranked else stream.messages

@@ -117,7 +117,7 @@ def _list_keys(channel: Channel, stream: Stream) -> list[str]:
     """Return a line for each of a bucket's most recently written keys, with its value if that is known."""
     lines: dict[str, str] = {}
     above = stream.last + 1
-    for seq in sorted(filter(stream.holds, stream.subjects), reverse=True):
+    for seq in sorted(filter(stream.surely_holds, stream.subjects), reverse=True):
         if stream.within(seq + 1, above - 1):
             break  # these revisions were only counted, and may be of any key
         above, key = seq, stream.subjects[seq].split(".", 2)[-1]

@@ -136,7 +136,10 @@ def select_shown(state: State) -> Shown:
         if judged := _judge_readers(state, shown, consumer, readers.get(key, [])):
             deliver_subjects.add(consumer.deliver_subject)
             verdicts += judged
-    shown.verdicts = [v for v in shown.verdicts if v.sub.subject not in deliver_subjects] + verdicts
+    # A reader stands for its client's subscription, also after a new consumer has taken its consumer's name.
+    inboxes = {(v.sub.client, v.sub.sid) for v in verdicts}
+    plain = (v for v in shown.verdicts if (v.sub.client, v.sub.sid) not in inboxes)
+    shown.verdicts = [v for v in plain if v.sub.subject not in deliver_subjects] + verdicts
     return shown
 
 
