@@ -47,7 +47,7 @@ MAX_BODY = 256  # characters of an ack body that are kept
 FORGET_AFTER = 5.0  # seconds after which a consumer that no server reports is forgotten
 MAX_INFERRED = 200  # deliveries to external clients that are inferred at a time
 OVERLAP = 1.0  # seconds in which two subscriptions may receive the same ack
-LEADER_GRACE = 1.0  # seconds in which a new leader's state file may lag behind the old leader's
+FILE_LAG = 1.0  # seconds in which a state file may still be outdated after a reset or an election
 ACK_TRANSIT = 1.0  # seconds in which an ack may still be on its way to the leader
 
 _ALL_ACKS = "*.$JS.ACK.>"  # the first token stands for the account
@@ -527,7 +527,7 @@ class AckSource:
         if tracked is None or tracked.created not in ("", asset.created):
             tracked = self._consumers[key] = TrackedConsumer(self._tape.now())
         tracked.configure(info.get("config") or {})
-        tracked.report = info
+        tracked.report, tracked.reported_at = info, asset.requested
         floor = read_sequences(info, "ack_floor")
         # A report can be older than the newest acks; after a reset the consumer counts from 1 again.
         recent = self._tape.now() - tracked.last_ack_at < ACK_TRANSIT
@@ -679,14 +679,16 @@ class AckSource:
             )
 
     def _is_lagging(self, tracked: TrackedConsumer, state: ConsumerState) -> bool:
-        """Return whether `state`, from a new leader's file, is still behind the old leader's last state.
+        """Return whether a state file may predate a reset, or is behind the previous leader's last state.
 
-        False if it matches the leader's report, or if the leader changed more than LEADER_GRACE ago.
+        False if it matches the leader's report since then, or if that was more than FILE_LAG ago.
         """
+        if self._tape.now() - tracked.reset_at < FILE_LAG:  # the server does not save it during another write
+            return tracked.reported_at < tracked.reset_at or not matches_report(tracked, state)
         previous = tracked.state
         if (
             previous is None
-            or time.monotonic() - tracked.moved_at > LEADER_GRACE
+            or time.monotonic() - tracked.moved_at > FILE_LAG
             or matches_report(tracked, state)
         ):
             return False

@@ -34,6 +34,7 @@ class TrackedConsumer:
         self.state: ConsumerState | None = None
         self.state_source = ("", math.inf)  # (leader, leader_since) of the last emitted state
         self.report: dict[str, Any] = {}  # the leader's latest JSZ report
+        self.reported_at = -math.inf  # when that was requested, tape seconds
         self.ack_all = False  # ack policy "all": an ack covers all earlier messages
         self.is_sampled = False  # the server measures the latency of its acks
         self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq

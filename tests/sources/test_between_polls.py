@@ -7,6 +7,7 @@ import pytest
 
 from natslab.loop import run
 from natslab.sources import acks
+from natslab.sources.consumer_file import decode
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import watching
@@ -228,6 +229,30 @@ def test_only_a_restart_counts_ack_wait_from_when_the_message_was_stored(fault):
             (delivery,), (expiry,) = w.all(Deliver), w.all(Ack)
             assert (expiry.t <= resumed) if fault == "restart" else (expiry.t >= delivery.t + 1.99)
             assert story(w, 1) == ["deliver 1", "expired 1?"]
+
+    run(go())
+
+
+def test_state_file_from_before_a_reset_is_left_out(monkeypatch):
+    """The server skips the write of a reset while it is writing the previous state."""
+    monkeypatch.setattr(acks, "FILE_LAG", 10 * TIMEOUT)
+
+    async def go():
+        async with watching() as w:
+            sub = await start(w, 3)
+            await fetch_all(sub, 2)
+            await until(lambda: any(s.data.get("delivered") == [2, 2] for s in w.all(Snap, what="pending")))
+            await stop_polling(w)
+            (path,) = w.fleet.servers["n1"].config.store.rglob("o.dat")
+            outdated = path.read_bytes()
+            await sub._nc.request("$JS.API.CONSUMER.RESET.S.C", timeout=TIMEOUT)
+            await fetch_all(sub, 1)
+            await until(lambda: w.all(Snap, what="reset"))
+            await until(lambda: decode(path.read_bytes()).delivered == (1, 1))
+            path.write_bytes(outdated)
+            w.acks.read_state_files()
+            (reset,) = w.all(Snap, what="reset")
+            assert [2, 2] not in [s.data["delivered"] for s in w.all(Snap, what="pending") if s.n > reset.n]
 
     run(go())
 
