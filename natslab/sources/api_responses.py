@@ -25,6 +25,8 @@ def find_changed_stream(subject: str, response: dict[str, Any]) -> str:
     """Return the stream's name if this response describes a new or changed stream or consumer; else ""."""
     if not _CHANGE.search(subject) or "config" not in response:
         return ""
+    if response["config"].get("direct"):  # it feeds a mirror or source, and the server never lists it
+        return ""
     return str(response.get("stream_name") or response["config"]["name"])
 
 

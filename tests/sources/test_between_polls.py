@@ -58,6 +58,17 @@ def test_short_lived_stream_and_consumer_need_no_poll(name):
     run(go())
 
 
+def test_consumer_that_the_server_does_not_list_is_not_reported():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await make(js)
+            await js.add_stream(name="M", mirror=nats.js.api.StreamSource("S"))
+            await until(lambda: any("CONSUMER.CREATE" in s.data.get("subject", "") for s in w.all(Snap)))
+            assert not await js.consumers_info("S") and not w.all(Snap, what="consumer")
+
+    run(go())
+
+
 def test_limit_applies_to_messages_whose_stream_is_deleted_before_they_are_read():
     async def go():
         async with watching() as w:
