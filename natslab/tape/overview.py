@@ -86,6 +86,7 @@ class Overview(msgspec.Struct, omit_defaults=True):
     gaps: list[str] = []  # what cannot be seen, and why
     cost: Cost = msgspec.field(default_factory=Cost)
     all_servers: bool = False  # the system account lists all servers
+    all_connections: bool = True  # False if the servers' numbers of clients are lower bounds
     complete: bool = True  # every permitted request got its reply
     checked: list[str] = []  # the invariants that the findings cover
     unchecked: list[str] = []  # what could not be checked with these credentials or in time, and why

@@ -104,5 +104,5 @@ def test_untraced_messages_and_hidden_rows_are_counted():
         0,
     )
     publish(replay, "A", "s.0")
-    assert [stop.subject for stop in replay.state.stops.values() if not stop.is_exact] == ["s.200", "s.0"]
+    assert [stop.subject for stop in replay.state.stops.values() if not stop.is_exact] == ["s.0"]
     assert not any(entry.count for entry in accounts.draw(replay.state).legend)

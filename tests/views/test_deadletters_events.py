@@ -4,6 +4,7 @@ import pytest
 
 from natslab.tape.event import Ack, Deliver, Drop, Server, Snap, Store
 from natslab.views import deadletters
+from natslab.views.deadletters.fold import MAX_LETTERS
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, simple_marks
 from tests.views.summaries import summary
@@ -113,3 +114,16 @@ def test_an_equal_start_of_a_long_payload_proves_no_copy(size, status):
     assert story.statuses == [status]
     assert story.state.trails()[0].copy.stream == "DEAD"
     check(deadletters, story.state)
+
+
+def test_forgotten_letters_are_not_counted_twice_after_their_consumer_is_created_again():
+    story, totals, seqs = Story(), [], range(1, MAX_LETTERS + 2)
+    for seq in seqs:
+        story.store("JOBS", seq)
+    for created in ("2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"):
+        story.emit(Snap(what="consumer", data={"stream": "JOBS", "name": "crew", "created": created}))
+        for seq in seqs:
+            story.answer(seq, "term")
+        totals.append(deadletters.table(story.state).rows[-1][6].partition(";")[0])
+        story.emit(Snap(what="consumer", data={"stream": "JOBS", "name": "crew", "gone": True}))
+    assert totals == [f"{len(seqs)} dead letters", f"at least {len(seqs)} dead letters"]

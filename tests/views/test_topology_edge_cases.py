@@ -6,7 +6,7 @@ from natslab.drawing.shapes import path_points
 from natslab.tape.event import MAX_LEAF_SUBJECTS, Leader, Quorum, Server, Snap, Store
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import topology
-from natslab.views.topology.state import MAX_ACCOUNTS, MAX_CLIENTS, MAX_WIRES
+from natslab.views.topology.state import MAX_ACCOUNTS
 from natslab.views.topology.visible import count_subjects, subjects_to_hub
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
@@ -66,17 +66,11 @@ def test_a_leafnodes_subjects_are_counted_as_far_as_they_are_reported(count):
 
 def test_the_labs_own_accounts_are_hidden_and_state_is_bounded():
     story = Story().server("n1").conn("watcher", "n1", account="SYS")
-    for n in range(MAX_CLIENTS + 1):
-        story.conn(f"c{n}", "n1")
     for name in ("SYS", *map(str, range(MAX_ACCOUNTS + 1))):
         story.tell(Snap(what="accountz", data={"account_name": name}))
-    state = links(story, "n1", "routez", *(f"s{n}" for n in range(MAX_WIRES + 1))).state
+    state = story.state
     assert "watcher" not in state.clients and "SYS" not in state.accounts
-    assert (len(state.clients), len(state.accounts), len(state.wires)) == (
-        MAX_CLIENTS,
-        MAX_ACCOUNTS,
-        MAX_WIRES,
-    )
+    assert len(state.accounts) == MAX_ACCOUNTS
 
 
 def test_gateways_that_are_delayed_partly_cut_held_or_not_connected():

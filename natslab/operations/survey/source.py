@@ -258,6 +258,7 @@ def build_overview(now: PollResult, findings: list[Finding]) -> Overview:
         counts={name: len(table) for name, table in tables.items() if name in now.seen},  # type: ignore[arg-type]
         gaps=[*sorted(set(now.gaps)), *_old_version_gaps(now)],
         all_servers=bool(now.varz) and not now.unreached,
+        all_connections="connections" in now.seen and not now.connections_hidden,
         unreached=coverage.list_unreached(now),
         complete=now.complete and not now.connections_cut,
         checked=coverage.list_checked(now),

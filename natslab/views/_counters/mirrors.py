@@ -8,7 +8,8 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Origin, Stream, base_name, parent_name
 from natslab.views._counters.sheet import KEPT, LACKING, Row, Sheet, empty_sheet, join_parts
-from natslab.views._counters.state import State, matches_name
+from natslab.views._counters.state import State, count_vacant, matches_name
+from natslab.views._counts import Count
 
 
 class Link(NamedTuple):
@@ -29,14 +30,18 @@ class Link(NamedTuple):
         return self.upstream.last_seq if exact and self.upstream and self.upstream.leader else None
 
     @property
-    def behind(self) -> int:
+    def behind(self) -> Count:
         """The number of messages by which the copy trails its origin.
 
         Over a slow link the server reports a `lag` of 0, so the last sequences are compared too if possible.
         """
         if self.target_seq is None or self.upstream is None:
-            return self.origin.lag
-        return max(self.origin.lag, min(self.upstream.messages, self.target_seq - self.copy.last_seq))
+            return Count(self.origin.lag)
+        if self.copy.last_seq < self.upstream.first_seq:
+            return Count(max(self.origin.lag, self.upstream.messages))
+        vacant = count_vacant(self.upstream)  # any of them may lie ahead of the copy
+        ahead = self.target_seq - self.copy.last_seq - vacant
+        return Count(ahead, not vacant) if ahead > self.origin.lag else Count(self.origin.lag)
 
 
 def mirrors_sheet(state: State) -> Sheet:
@@ -63,8 +68,8 @@ def mirrors_sheet(state: State) -> Sheet:
         headline = f"{copy} is not receiving messages from {origin}."
     else:
         headline = (
-            f"{copy} is {pluralize(first.behind, 'message')} behind {origin}."
-            if first.behind
+            f"{copy} is {first.behind.format('message')} behind {origin}."
+            if first.behind.n
             else "No mirror or source reports any lag."
         )
     sheet = Sheet(
@@ -80,7 +85,7 @@ def mirrors_sheet(state: State) -> Sheet:
 def _urgency(state: State, link: Link) -> tuple[bool, bool, bool, int, str]:
     """Return a link's sort key: leaderless first, then failing, with a finding, furthest behind."""
     healthy = link.copy.name not in state.problems
-    return bool(link.copy.leader), not link.origin.error, healthy, -link.behind, link.copy.name
+    return bool(link.copy.leader), not link.origin.error, healthy, -link.behind.n, link.copy.name
 
 
 def _link_row(state: State, link: Link) -> Row:
@@ -90,7 +95,7 @@ def _link_row(state: State, link: Link) -> Row:
     origin_name = origin.stream if same_account else origin.name or f"imported {origin.stream}"
     kind = join_parts(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
     row = Row(f"link/{copy.name}/{link.number}", base_name(copy.name), kind, alarm=bool(origin.error))
-    row.bar = [(copy.messages, KEPT), (link.behind, LACKING)]
+    row.bar = [(copy.messages, KEPT), (link.behind.n, LACKING)]
     kept = (
         f"at seq {format_int(copy.last_seq)}"
         if origin.mirror
@@ -103,7 +108,7 @@ def _link_row(state: State, link: Link) -> Row:
         row.detail = "origin not reported"
     no_lag = "no lag reported" if link.target_seq != copy.last_seq else "caught up"
     row.figure = (
-        "not copying" if origin.error else f"{format_int(link.behind)} behind" if link.behind else no_lag
+        "not copying" if origin.error else f"{link.behind.format()} behind" if link.behind.n else no_lag
     )
     if copy.messages:  # a mirror keeps the original timestamp; a source sets a new one
         age = state.since(copy.last_ts)

@@ -66,6 +66,11 @@ def matches_name(name: str, patterns: Sequence[str]) -> bool:
     )
 
 
+def count_vacant(stream: Stream) -> int:
+    """Return how many sequences between a stream's first and last message have no message."""
+    return stream.messages and stream.last_seq - stream.first_seq + 1 - stream.messages
+
+
 def fold(state: State, event: Event) -> None:
     """Apply an event to the state in place: the shared fields, the doctor's findings or a counter report.
 

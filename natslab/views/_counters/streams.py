@@ -10,7 +10,8 @@ from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.counters import Stream, base_name, parent_name
 from natslab.views._counters import consumers
 from natslab.views._counters.sheet import FREE, KEPT, USED, Row, Sheet, empty_sheet, join_parts
-from natslab.views._counters.state import State, matches_name
+from natslab.views._counters.state import State, count_vacant, matches_name
+from natslab.views._counts import Count
 
 
 class Kind(NamedTuple):
@@ -59,7 +60,7 @@ def objects_sheet(state: State) -> Sheet:
 def _describe_stream(stream: Stream) -> str:
     """Return a stream's subtitle: whether it is sealed, non-default retention, subjects or origins."""
     inputs = " ".join(stream.subjects) or ", ".join(
-        f"copies {origin.stream}" for origin in stream.origins[:3]
+        [f"copies {origin.stream}" for origin in stream.origins[:3]] + ["…"] * (len(stream.origins) > 3)
     )
     return join_parts(stream.sealed and "sealed", stream.retention != "limits" and stream.retention, inputs)
 
@@ -88,10 +89,8 @@ def _build_sheet(state: State, kind: Kind) -> Sheet:
         lambda s: (bool(s.leader), not _is_full(s), s.name not in state.problems, -s.bytes, s.name),
         lambda s: _stream_row(state, s, kind, largest),
     )
-    contents = (
-        f"{pluralize(sum(s.messages for s in streams), kind.item)}, "
-        f"{format_size(sum(s.bytes for s in streams))}"
-    )
+    messages = Count(sum(s.messages for s in streams), all(s.counted for s in streams))
+    contents = f"{messages.format(kind.item)}, {format_size(sum(s.bytes for s in streams))}"
     first = sheet.rows[0]
     name = short_name(first.name, 24)
     if len(streams) == 1:
@@ -189,11 +188,10 @@ def _add_details(state: State, stream: Stream, sheet: Sheet) -> None:
     """
     if not stream.counted:
         return
-    holes = stream.messages and stream.last_seq - stream.first_seq + 1 - stream.messages
     sheet.total = join_parts(
         f"{pluralize(stream.messages, 'message')}, {format_size(stream.bytes)}",
         pluralize(stream.num_subjects, "subject"),
-        holes and f"{format_int(holes)} removed in between",
+        count_vacant(stream) and f"{pluralize(count_vacant(stream), 'sequence')} without a message",
         pluralize(stream.consumer_count, "consumer"),
     )
     for limit in _limits(state, stream) if stream.leader else ():

@@ -88,9 +88,10 @@ def format_clients(members: Members) -> str:
 
     With more names, the text is like "9 clients: billing ×3, audit, web, …".
     """
-    names = Counter(client.name for client, _ in members).most_common()
+    clients = {client.label: client.name for client, _ in members}  # one may have several subscriptions
+    names = Counter(clients.values()).most_common()
     text = ", ".join(name if n == 1 else f"{name} ×{n}" for name, n in names[:3])
-    return f"{format_int(len(members))} clients: {text}, …" if names[3:] else text
+    return f"{format_int(len(clients))} clients: {text}, …" if names[3:] else text
 
 
 def format_location(members: Members) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypeVar
 
 from natslab.tape.event import End, Event, Hop, Many, Pub, Snap
 from natslab.tape.subject import matches
@@ -11,6 +11,8 @@ from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, Trace
 
 MAX_STOPS, MAX_TRACES = 200, 1_000  # the newest are kept
 _REPLY_PREFIXES = ("_INBOX", "_R_.")  # the server routes replies back without an import
+
+T = TypeVar("T")
 
 
 def fold(state: State, event: Event) -> None:
@@ -24,7 +26,8 @@ def fold(state: State, event: Event) -> None:
         state.untraced += not event.traced
         if event.traced:
             state.traces[event.id] = Trace(event.subject, [])
-            _evict_oldest(state.traces, MAX_TRACES)
+            if (evicted := _evict_oldest(state.traces, MAX_TRACES)) and not evicted.imports:
+                state.untraced += 1
     elif isinstance(event, Many) and event.way == "pub" and not event.subject.startswith(_REPLY_PREFIXES):
         state.untraced += event.count
     elif isinstance(event, Hop) and event.id in state.traces:
@@ -83,11 +86,11 @@ def _count_stop(state: State, account: str, subject: str) -> None:
 
     The row is created if needed, and the oldest is evicted above MAX_STOPS.
     """
-    stop = Stop(account, subject, stop_reason(state, account, subject), is_exact=len(state.stops) < MAX_STOPS)
+    stop = Stop(account, subject, stop_reason(state, account, subject), is_exact=not state.has_forgotten)
     stop = state.stops[stop.key] = state.stops.pop(stop.key, stop)
     stop.count += 1
     state.newest = stop.key
-    _evict_oldest(state.stops, MAX_STOPS)
+    state.has_forgotten |= _evict_oldest(state.stops, MAX_STOPS) is not None
 
 
 def stop_reason(state: State, account: str, subject: str) -> str:
@@ -106,7 +109,6 @@ def stop_reason(state: State, account: str, subject: str) -> str:
     return "service not imported" if any(matches(service, subject) for service in offered) else "not exported"
 
 
-def _evict_oldest(cache: dict[str, Any], limit: int) -> None:
-    """Delete the oldest item of `cache` if it has more than `limit` items."""
-    if len(cache) > limit:
-        del cache[next(iter(cache))]
+def _evict_oldest(cache: dict[str, T], limit: int) -> T | None:
+    """Delete and return the oldest item of `cache` if it has more than `limit` items; else return None."""
+    return cache.pop(next(iter(cache))) if len(cache) > limit else None

@@ -61,7 +61,8 @@ class State(ViewState, kw_only=True):
     stops: dict[str, Stop] = {}  # the newest last
     traces: dict[str, Trace] = {}
     newest: str = ""  # key of the import or stop of the newest message
-    untraced: int = 0
+    untraced: int = 0  # including those whose trace was not awaited
+    has_forgotten: bool = False  # an older stop was evicted
 
     def crossed(self, importer: str, local: str) -> int:
         """Return how many traced messages crossed the import with this importer and local subject."""
@@ -116,11 +117,15 @@ def select_rows(state: State) -> VisibleRows:
 
 def _unused_exports(state: State) -> list[Stop]:
     """Return a Stop with a count of 0 for each export that is neither imported nor published to."""
-    used = [(imp.exporter, imp.subject) for imp in state.imports.values()]
-    used += [(stop.account, stop.subject) for stop in state.stops.values() if stop.why == UNIMPORTED]
+    used: dict[str, set[str]] = {}
+    for imp in state.imports.values():
+        used.setdefault(imp.exporter, set()).add(imp.subject)
+    for stop in state.stops.values():
+        if stop.why == UNIMPORTED:
+            used.setdefault(stop.account, set()).add(stop.subject)
     return [
-        Stop(account, subject, UNIMPORTED)
+        Stop(account, subject, UNIMPORTED, is_exact=not state.has_forgotten)
         for account, exports in state.exports.items()
         for subject in dict.fromkeys(subject for _, subject in exports)
-        if not any(name == account and overlaps(subject, used_subject) for name, used_subject in used)
+        if not any(overlaps(subject, other) for other in used.get(account, ()))
     ]

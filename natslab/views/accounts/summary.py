@@ -96,7 +96,8 @@ def build_footnotes(state: State) -> dict[str, str]:
     """Return notes about omitted rows and untraced messages, by mark key; {} if there are none."""
     notes = {}
     if omitted := select_rows(state).more:
-        notes["more"] = f"{format_int(omitted)} more; to filter by account: %natslab view accounts NAME"
+        count = Count(omitted, not state.has_forgotten).format()
+        notes["more"] = f"{count} more; to filter by account: %natslab view accounts NAME"
     if state.untraced:
         notes["untraced"] = f"not counted: {pluralize(state.untraced, 'untraced message')}"
     return notes

@@ -58,7 +58,6 @@ def draw(state: State) -> Scene:
     bottom = baselines[-1] + 14
     scene.marks += [*_draw_faults(state, axis, bottom), *_draw_frame(state, axis, bottom)]
     scene.marks += [_draw_rule(row, axis, y) for row, y in zip(state.rows.values(), baselines, strict=True)]
-    alerts = [episode for row in state.rows.values() for episode in row.alerts]
     scene.height = bottom + 30
     scene.legend = [
         Legend(
@@ -67,8 +66,8 @@ def draw(state: State) -> Scene:
             "pending",
             title="The condition is true, but has not lasted long enough to fire.",
         ),
-        Legend("dead fill", "cross", "fired", len(alerts)),
-        Legend("done fill", "tick", "cleared", sum(episode.ended is not None for episode in alerts)),
+        Legend("dead fill", "cross", "fired", sum(row.times_fired for row in state.rows.values())),
+        Legend("done fill", "tick", "cleared", sum(row.times_cleared for row in state.rows.values())),
         Legend(_VALUE, "line", "value"),
         Legend(_THRESHOLD, "line", "threshold"),
     ]

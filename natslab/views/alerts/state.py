@@ -29,7 +29,9 @@ class Row(msgspec.Struct):
     reading: Reading
     peak: float = 0
     points: list[tuple[float, float]] = []
-    episodes: list[Episode] = []
+    episodes: list[Episode] = []  # at most MAX_EPISODES
+    times_fired: int = 0
+    times_cleared: int = 0
 
     @property
     def lasting(self) -> Episode | None:
@@ -116,7 +118,8 @@ def fold(state: State, event: Event) -> None:
 def _set_fault(state: State, target: str, label: str, t: float) -> None:
     """End the open fault of `target` and start a new one named `label`, unless that is "".
 
-    If the open fault already has this label, nothing changes. Only the newest MAX_FAULTS are kept.
+    If the open fault already has this label, nothing changes. At MAX_FAULTS the oldest is dropped,
+    preferably one that has ended.
     """
     for fault in state.faults:
         if fault.of == target and fault.ended is None:
@@ -124,7 +127,9 @@ def _set_fault(state: State, target: str, label: str, t: float) -> None:
                 return
             fault.ended = t
     if label:
-        state.faults = [*state.faults, Fault(target, label, t)][-MAX_FAULTS:]
+        if len(state.faults) >= MAX_FAULTS:
+            state.faults.remove(min(state.faults, key=lambda fault: fault.ended is None))
+        state.faults.append(Fault(target, label, t))
 
 
 def _apply_threshold(row: Row, threshold: float, t: float) -> None:
@@ -167,8 +172,10 @@ def _update_episode(state: State, row: Row, t: float) -> None:
             row.episodes.append(current)
         if row.reading.firing and current.fired is None:
             current.fired = t
+            row.times_fired += 1
     elif current is not None:
         current.ended = t
+        row.times_cleared += current.fired is not None
         for fault in state.faults:
             if current.fired is not None and (fault.of, fault.began, fault.ended) == (
                 "",

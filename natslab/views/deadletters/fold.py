@@ -52,6 +52,8 @@ def fold(state: State, event: Event) -> None:
 def _forget_answers(state: State, entry: Entry) -> None:
     """Forget what a consumer did with the messages that it may deliver again in its new life."""
     record = state.ledger.consumers[f"{entry.stream}/{entry.consumer}"]
+    if state.earlier.get(entry.stream, {}).pop(entry.consumer, 0):
+        state.uncounted[entry.stream] = True
     for message in state.messages.values():
         is_ahead = message.stream == entry.stream and message.seq >= (entry.seq or record.first)
         if not is_ahead or message.gone:
@@ -121,8 +123,9 @@ def _record_answer(state: State, entry: Entry, event: Ack) -> None:
         letter = Letter(event.stream, event.consumer, event.seq, event.t, event.attempt, term, event.reason)
         state.letters.setdefault(message_key(event.stream, event.seq, event.consumer), letter)
         if len(state.letters) > MAX_LETTERS:
-            stream = state.letters.pop(next(iter(state.letters))).stream
-            state.earlier[stream] = state.earlier.get(stream, 0) + 1
+            oldest = state.letters.pop(next(iter(state.letters)))
+            counts = state.earlier.setdefault(oldest.stream, {})
+            counts[oldest.consumer] = counts.get(oldest.consumer, 0) + 1
 
 
 def _handle_drop(state: State, event: Drop) -> None:
@@ -150,11 +153,12 @@ def _handle_drop(state: State, event: Drop) -> None:
 def _apply_stream_report(state: State, report: StreamReport) -> None:
     """Track whether a stream is a mirror; if it was deleted, forget its messages and dead letters."""
     name = report.name
-    state.mirrors = [mirror for mirror in state.mirrors if mirror != name]
+    state.mirrors.pop(name, None)
     if report.gone:  # a recreated stream restarts at sequence 1
         state.messages = {key: m for key, m in state.messages.items() if m.stream != name}
         state.letters = {key: letter for key, letter in state.letters.items() if letter.stream != name}
         state.earlier.pop(name, None)
+        state.uncounted.pop(name, None)
         state.fast = [stream for stream in state.fast if stream != name]
     elif report.config.mirror:
-        state.mirrors.append(name)
+        state.mirrors[name] = True

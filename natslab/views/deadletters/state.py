@@ -74,8 +74,9 @@ class State(ViewState, kw_only=True):
 
     letters: dict[str, Letter] = {}  # the newest
     messages: dict[str, Message] = {}  # the newest of all streams, and those on a trail
-    earlier: dict[str, int] = {}  # stream -> count of dead letters evicted from `letters`
-    mirrors: list[str] = []
+    earlier: dict[str, dict[str, int]] = {}  # stream -> consumer -> dead letters evicted from `letters`
+    uncounted: dict[str, bool] = {}  # streams with evicted dead letters that may have been delivered again
+    mirrors: dict[str, bool] = {}
     fast: list[str] = []  # streams with a consumer too fast for all its acks to be seen
 
     def shows(self, stream: str, consumer: str) -> bool:
@@ -85,7 +86,7 @@ class State(ViewState, kw_only=True):
     @property
     def total(self) -> int:
         """The number of dead letters seen, including those no longer tracked."""
-        return len(self.letters) + sum(self.earlier.values())
+        return len(self.letters) + sum(sum(counts.values()) for counts in self.earlier.values())
 
     def trails(self) -> list[Trail]:
         """Return the trail of each tracked dead letter, oldest first.

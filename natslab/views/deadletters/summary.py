@@ -9,6 +9,7 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import first_short, short_name, shorten
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._counts import Count
 from natslab.views._stories import concerns_streams
 from natslab.views.deadletters.state import (
     UNSURE,
@@ -104,7 +105,7 @@ def format_counts(state: State, trails: list[Trail]) -> str:
     counts = Counter(trail.status for trail in trails)
     parts = ", ".join(f"{counts[status]} {texts[0]}" for status, texts in STATUS.items() if counts[status])
     newest = f"; among the newest {len(trails)}" if state.earlier else ""
-    return f"{pluralize(state.total, 'dead letter')}{newest}: {parts}"
+    return f"{Count(state.total, not state.uncounted).format('dead letter')}{newest}: {parts}"
 
 
 def format_cause(trail: Trail) -> str:

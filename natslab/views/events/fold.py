@@ -13,7 +13,6 @@ from natslab.views.events.state import (
     MAX_CLIENTS,
     MAX_ENTRIES,
     MAX_GROUPS,
-    MAX_ITEMS,
     MAX_LIVES,
     MAX_WIRES,
     MERGE_DEPTH,
@@ -86,11 +85,12 @@ def add_entry(
             entry.count += count
             entry.last = max(entry.last, event.t)
             entry.is_inferred = entry.is_inferred or event.how == "inferred"
-            if item not in entry.items and len(entry.items) < MAX_ITEMS:
-                entry.items.append(item)
+            entry.add_item(item)
             entry.places += [p for p in servers if p not in entry.places]
             return
-        if entry.kind == kind and (item in entry.items or {verb, entry.verb} == {"created", "deleted"}):
+        if entry.kind == kind and (
+            item in entry.items or item in entry.unlisted or {verb, entry.verb} == {"created", "deleted"}
+        ):
             break  # do not merge across another event about the same item
     entry = Entry(
         n=event.n,
@@ -113,6 +113,8 @@ def add_entry(
         elif not _is_server_down(entry):
             break  # a crash keeps looking: its effects may precede other entries
     state.entries.insert(position, entry)
+    if len(state.entries) > MERGE_DEPTH:
+        state.entries[-MERGE_DEPTH - 1].unlisted = {}
     del state.entries[:-MAX_ENTRIES]
 
 

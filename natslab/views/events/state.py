@@ -5,9 +5,11 @@ from __future__ import annotations
 import msgspec
 
 from natslab.views._contract import ViewState
+from natslab.views._counts import Count
 
 MAX_ENTRIES = 300  # the newest are kept
 MAX_ITEMS = 12  # names stored per entry; all are counted
+MAX_UNLISTED = 5_000  # further names that a growing entry remembers, to tell repeats from new ones
 MERGE_DEPTH, MERGE_WINDOW = 4, 1.5  # similar events merge within this many entries and seconds
 REORDER_DEPTH = 12  # a late event is inserted at most this many entries back
 MAX_CLIENTS, MAX_WIRES, MAX_GROUPS, MAX_LIVES = 2_000, 400, 500, 200
@@ -36,11 +38,31 @@ class Entry(msgspec.Struct, omit_defaults=True):
     kind: str
     verb: str  # what happened, e.g. "down" or "created"
     items: list[str] = []  # the affected names, at most 12
-    count: int = 1  # how many were affected
+    count: int = 1  # how many events it stands for; several may concern one name
+    more: int = 0  # the affected names beyond `items`
+    unlisted: dict[str, bool] = {}  # those names, while further events can merge into it
+    is_more_exact: bool = True
     places: list[str] = []  # the servers where it happened
     about: str = ""  # shared context, e.g. stream and consumer
     note: str = ""  # a reason or detail, as its source reported it
     is_inferred: bool = False  # inferred, not observed
+
+    @property
+    def affected(self) -> Count:
+        """The number of different names that its events concern."""
+        return Count(len(self.items) + self.more, self.is_more_exact)
+
+    def add_item(self, item: str) -> None:
+        """List or count the name that a further event concerns, unless an earlier one did."""
+        if item in self.items or item in self.unlisted:
+            return
+        if len(self.items) < MAX_ITEMS:
+            self.items.append(item)
+        elif len(self.unlisted) == self.more < MAX_UNLISTED:
+            self.unlisted[item] = True
+            self.more += 1
+        else:
+            self.is_more_exact = False
 
 
 class Life(msgspec.Struct, array_like=True):

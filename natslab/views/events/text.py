@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import short_name
-from natslab.views.events.state import MAX_ITEMS, Entry
+from natslab.views.events.state import Entry
 
 Run = tuple[str, str]
 NAME = "w6"  # the style class of names in a line
@@ -65,18 +65,23 @@ def _names_run(
 ) -> Run:
     """Return a bold run that lists up to `limit` of an entry's items, formatted by `show`, plus "N more"."""
     shown = [show(item) for item in entry.items[:limit]]
-    omitted = max(entry.count, len(entry.items)) - len(shown)
-    return join_names([*shown, f"{format_int(omitted)} more"] if omitted > 0 else shown), NAME
+    omitted = entry.affected._replace(n=entry.affected.n - len(shown))
+    return join_names([*shown, f"{omitted.format()} more"] if omitted.n else shown), NAME
+
+
+def _format_repeats(entry: Entry) -> str:
+    """Return e.g. ", 7 times in all" if an entry has more events than names; otherwise ""."""
+    return f", {format_int(entry.count)} times in all" if entry.count > entry.affected.n else ""
 
 
 def _is_or_are(entry: Entry) -> str:
-    """Return "is" if the entry is a single event about one item, otherwise "are"."""
-    return "is" if len(entry.items) == 1 and entry.count == 1 else "are"
+    """Return "is" if the entry is about one item, otherwise "are"."""
+    return "is" if len(entry.items) == 1 else "are"
 
 
 def _was_or_were(entry: Entry) -> str:
-    """Return "was" if the entry is a single event about one item, otherwise "were"."""
-    return "was" if len(entry.items) == 1 and entry.count == 1 else "were"
+    """Return "was" if the entry is about one item, otherwise "were"."""
+    return "was" if len(entry.items) == 1 else "were"
 
 
 def _server_runs(entry: Entry) -> list[Run]:
@@ -109,8 +114,7 @@ def _wire_runs(entry: Entry) -> list[Run]:
         if single:
             return [(f"the {kind} ", ""), _names_run(entry, _format_link), (f" {phrase}", "")]
         phrase = "were established" if entry.verb == "connected" else "were lost"
-        count = len(entry.items) if len(entry.items) < MAX_ITEMS else entry.count
-        return [(f"{pluralize(count, kind)} {phrase}: ", ""), _names_run(entry, _format_link, 6)]
+        return [(f"{entry.affected.format(kind)} {phrase}: ", ""), _names_run(entry, _format_link, 6)]
     phrase = {
         "cut": f"{_was_or_were(entry)} cut",
         "held": f"{_is_or_are(entry)} held",
@@ -132,9 +136,8 @@ def _client_runs(entry: Entry) -> list[Run]:
     single = len(entry.items) == 1
     if entry.verb == "dropped":
         count = pluralize(entry.count, "message")
-        clients = join_names([short_name(item, 24) for item in entry.items[:4]])
         handler = "its handler is" if len(entry.items) == 1 else "their handlers are"
-        return [(clients, NAME), (f" dropped {count} because {handler} too slow", "")]
+        return [_names_run(entry), (f" dropped {count} because {handler} too slow", "")]
     phrases = {
         "connected": f" connected to {servers}" if servers else " connected",
         "found": f" {_was_or_were(entry)} already connected to {servers}",
@@ -148,7 +151,7 @@ def _client_runs(entry: Entry) -> list[Run]:
     repeats = f" {format_int(entry.count)} times" if single and entry.count > 1 else ""
     if single:
         return [(short_name(entry.items[0], 24), NAME), (phrases[entry.verb] + repeats, "")]
-    return [(f"{format_int(entry.count)} clients", NAME), (phrases[entry.verb] + ": ", ""), _names_run(entry)]
+    return [(entry.affected.format("client"), NAME), (phrases[entry.verb] + ": ", ""), _names_run(entry)]
 
 
 def _format_asset(item: str, kind: str) -> str:
@@ -171,8 +174,11 @@ def _asset_runs(entry: Entry) -> list[Run]:
         ]
     if entry.verb == "message deleted":
         messages = "a message" if entry.count == 1 else pluralize(entry.count, "message")
-        stream = (short_name(entry.items[0], 24), NAME) if len(entry.items) == 1 else _names_run(entry)
-        return [(f"{messages} in ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
+        return [
+            (f"{messages} in ", ""),
+            _names_run(entry),
+            (f" {'was' if entry.count == 1 else 'were'} deleted", ""),
+        ]
     phrase = {
         "created": f"{_was_or_were(entry)} created",
         "deleted": f"{_was_or_were(entry)} deleted",
@@ -195,10 +201,10 @@ def _asset_runs(entry: Entry) -> list[Run]:
         return [
             (f"{kind} ", ""),
             (_format_asset(entry.items[0], kind), NAME),
-            (f" {phrase.replace('were', 'was')} {format_int(entry.count)} times", ""),
+            (f" {phrase} {format_int(entry.count)} times", ""),
         ]
     names = _names_run(entry, lambda item: _format_asset(item, kind))
-    return [(f"{format_int(entry.count)} {kind}s {phrase}: ", ""), names]
+    return [(f"{entry.affected.format(kind)} {phrase}: ", ""), names]
 
 
 def format_group(title: str) -> str:
@@ -215,9 +221,7 @@ def format_group(title: str) -> str:
 
 def _leader_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a leader or quorum entry, e.g. "stream ORDERS lost quorum"."""
-    groups = join_names([format_group(item) for item in entry.items[:3]])
-    omitted = len(entry.items) - 3
-    groups += f" and {format_int(omitted)} more" if omitted > 0 else ""
+    groups, _ = _names_run(entry, format_group, 3)
     if entry.verb == "leads":
         if entry.places:
             return [(short_name(entry.places[0], 20), NAME), (f" became the leader of {groups}", "")]
@@ -238,15 +242,13 @@ def _leader_runs(entry: Entry) -> list[Run]:
 def _message_runs(entry: Entry) -> list[Run]:
     """Return the text runs for messages that were nakked, terminated, timed out or hit max_deliver."""
     stream, _, consumer = entry.about.partition(" ")
-    messages = (
-        (f"message {entry.items[0]}", NAME)
-        if entry.count == 1
-        else (f"{format_int(entry.count)} messages", NAME)
-    )
+    single = len(entry.items) == 1
+    messages = f"message {entry.items[0]}" if single else entry.affected.format("message"), NAME
     suffix = f" in {short_name(stream, 24)}"
-    if entry.count > 1:
+    if not single:
         shown = entry.items[:5]
-        suffix += f" ({', '.join(shown)}{', …' if entry.count > len(shown) else ''})"
+        suffix += f" ({', '.join(shown)}{', …' if entry.items[5:] else ''})"
+    suffix += _format_repeats(entry)
     consumer_run = (short_name(consumer, 24), NAME)
     if entry.verb == "nak":
         return [consumer_run, (" sent a nak for ", ""), messages, (suffix, "")]

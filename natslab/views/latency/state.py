@@ -16,6 +16,7 @@ class State(ViewState, kw_only=True):
 
     runs: dict[int, Benchmark] = {}
     total: int = 0
+    has_forgotten: bool = False  # an older run that passed the filter was evicted
 
     @property
     def last(self) -> Benchmark | None:
@@ -40,3 +41,4 @@ def fold(state: State, event: Event) -> None:
         state.runs[state.total] = run
         if len(state.runs) > MAX_RUNS:
             del state.runs[min(state.runs)]
+            state.has_forgotten = True

@@ -38,6 +38,7 @@ def describe(state: State) -> tuple[str, str]:
         hint = "" if state.is_attached else "To run a benchmark: %nats bench js pub sync foo --create"
         return describe_outage(state) or "No benchmarks have been run.", hint
     tails = sorted((run.percentiles["p99"], number) for number, run in runs.items() if run.percentiles)
+    among = f" of the last {len(runs)}" * state.has_forgotten
     note = "Results vary between machines and from run to run."
     if any(runs[number].loop == "closed loop" for _, number in tails):
         note = (
@@ -47,7 +48,8 @@ def describe(state: State) -> tuple[str, str]:
     if len(tails) > 1:
         (low, best), (high, worst) = tails[0], tails[-1]
         return (
-            f"p99 ranges from {format_wait(low)} in run {best} to {format_wait(high)} in run {worst}.",
+            f"p99{among and f'{among} runs'} ranges from {format_wait(low)} in run {best} to "
+            f"{format_wait(high)} in run {worst}.",
             note,
         )
     if tails:
@@ -61,8 +63,8 @@ def describe(state: State) -> tuple[str, str]:
             "Increase --msgs and run the benchmark again.",
         )
     return (
-        f"Run {number} {'was the fastest, at' if len(runs) > 1 else 'reached'} {format_rate(runs[number])} "
-        "messages per second.",
+        f"Run {number} {f'was the fastest{among}, at' if len(runs) > 1 else 'reached'} "
+        f"{format_rate(runs[number])} messages per second.",
         note,
     )
 

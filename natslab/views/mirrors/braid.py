@@ -94,8 +94,10 @@ def _draw_slot(
     stream: Stream, link: Link, copy_seq: int, seq: int, x: float, y: float, slot_width: float
 ) -> Mark:
     """Return the box for one sourced message, labelled with its sequence `seq` in the origin."""
-    pen, present = Pen(f"braid/{stream.name}/msg/{copy_seq}"), stream.has(copy_seq)
-    shape, width = ("stored edge base-ground", 1.75) if present else ("ghost base-ground", 1.0)
+    status = "unknown" if stream.may_lack(copy_seq) else "here" if stream.has(copy_seq) else "gone"
+    pen, present = Pen(f"braid/{stream.name}/msg/{copy_seq}"), status == "here"
+    paint = {"here": "stored edge", "unknown": "edge ink3", "gone": "ghost"}[status]
+    shape, width = f"{paint} base-ground", 1.75 if present else 1.0
     pen.rect("box", 0, 0, slot_width, SLOT, shape, 5, width=width)
     pen.label("n", slot_width / 2, 15, str(seq), f"t11 num middle{'' if present else ' ink3'}")
     return pen.group(
@@ -103,7 +105,7 @@ def _draw_slot(
         f"{short_name(link.origin, 40)}.",
         x=x,
         y=y - SLOT / 2,
-        state={"what": "here" if present else "gone"},
+        state={"what": status},
         light=[f"msg/{stream.name}/{copy_seq}", f"msg/{link.origin}/{seq}"],
     )
 

@@ -15,7 +15,6 @@ from natslab.views.mirrors.state import (
     MAX_BOUNCES,
     MAX_MISSING,
     MAX_RECENT,
-    MAX_WIRES,
     Bounce,
     Link,
     State,
@@ -54,17 +53,35 @@ def fold(state: State, event: Event) -> None:
 
 def _end_stream(state: State, stream: Stream, t: float) -> None:
     """Remove a deleted stream, or only mark it as gone if it is an origin."""
-    stream.gone, stream.is_reported, stream.links = t, False, []
-    if not any(li.origin == stream.name for s in state.streams.values() for li in s.links):
+    stream.gone, stream.is_reported = t, False
+    _set_links(state, stream, [])
+    if not any(link.origin == stream.name for link in _find_links_from(state, stream.name)):
         del state.streams[stream.name]
 
 
+def _set_links(state: State, stream: Stream, links: list[Link]) -> None:
+    """Replace a stream's links, also in the index `state.copies`."""
+    for origin in {link.origin.partition("@")[0] for link in stream.links}:
+        del state.copies[origin][stream.name]
+        if not state.copies[origin]:
+            del state.copies[origin]
+    stream.links, stream.carried = links, sum(link.carried for link in links)
+    for i, link in enumerate(links):
+        state.copies.setdefault(link.origin.partition("@")[0], {}).setdefault(stream.name, []).append(i)
+
+
+def _find_links_from(state: State, name: str) -> list[Link]:
+    """Return the links whose origin is called like the stream `name`, in any account or domain."""
+    copies = state.copies.get(name.partition("@")[0], {})
+    return [state.streams[copy].links[i] for copy, positions in copies.items() for i in positions]
+
+
 def _handle_wire(state: State, event: events.Link) -> None:
-    """Add, update or remove a link between two servers in `state.wires`; add none beyond MAX_WIRES."""
+    """Add, update or remove a link between two servers in `state.wires`."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
-    elif key in state.wires or len(state.wires) < MAX_WIRES:
+    else:
         state.wires[key] = Wire(a=event.a, b=event.b, type=event.type, state=event.state)
 
 
@@ -72,9 +89,9 @@ def _ensure_stream(state: State, name: str) -> Stream:
     """Return the stream called `name`. It is added if it is new, and starts empty if it was recreated."""
     stream = state.streams.get(name)
     if stream is None or (stream.gone < math.inf and name in state.ledger.streams):
-        for copy in state.streams.values() if stream else ():
-            if copy.mirror and copy.links[0].origin == name:
-                copy.links[0].skips = copy.last
+        for link in _find_links_from(state, name) if stream else ():
+            if link.mirror and link.cut == math.inf and link.origin == name:
+                link.skips = state.streams[link.copy].last
         stream = state.streams[name] = Stream(name=name)
         stream.ledger = state.ledger
     return stream
@@ -150,6 +167,7 @@ def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> Non
     link.pairs = [*link.pairs[1 - MAX_RECENT :], (seq, copy_seq)]
     link.reached = max(link.reached, seq)
     link.carried += 1
+    stream.carried += 1
     link.moved = max(link.moved, t)
 
 
@@ -175,18 +193,17 @@ def _apply_stream_report(state: State, report: StreamReport, t: float, place: st
     is_new, stream.is_reported, stream.place = not stream.is_reported, True, place
     stream.subjects = report.config.subjects or []
     _update_links(state, stream, report, t)
-    if is_new:
-        _resolve_origins(state)
+    readers = _find_links_from(state, name)
+    for link in readers if is_new else ():
+        _resolve_origin(state, link)
     for header, copy_seq, stored_at in stream.early:
         _record_sourced(stream, header, copy_seq, stored_at)
     if stream.last > stream.reported_last and len(stream.links) == 1 and not stream.subjects:
         stream.links[0].moved = t
     stream.early, stream.reported_last = [], stream.last
-    for s in state.streams.values():
-        for link in s.links:
-            if name in (link.copy, link.origin):
-                link.peak = max(link.peak, lag := behind(state, link))
-                link.behind_since = min(link.behind_since, t) if lag else math.inf
+    for link in (*stream.links, *(each for each in readers if each.origin == name)):
+        link.peak = max(link.peak, lag := behind(state, link))
+        link.behind_since = min(link.behind_since, t) if lag else math.inf
 
 
 def _update_links(state: State, stream: Stream, report: StreamReport, t: float) -> None:
@@ -196,27 +213,31 @@ def _update_links(state: State, stream: Stream, report: StreamReport, t: float) 
     """
     mirror, links = report.config.mirror, []
     configured = [mirror] if mirror else report.config.sources or []
+    active = {_identity(link): link for link in reversed(stream.links) if link.cut == math.inf}
+    reported = {
+        _identity(_to_link(stream, each, is_mirror=bool(mirror))): each
+        for each in reversed([*filter(None, (report.mirror, *(report.sources or ())))])
+    }
     for index, source in enumerate(configured):
         fresh = _to_link(stream, source, is_mirror=bool(mirror))
-        link = next((li for li in stream.links if _same_link(li, fresh) and li.cut == math.inf), fresh)
+        link = active.get(_identity(fresh), fresh)
         link.index = index
-        for each in filter(None, (report.mirror, *(report.sources or ()))):
-            if _same_link(_to_link(stream, each, is_mirror=fresh.mirror), fresh):
-                link.lag, link.reported_at = each.lag, t
-                link.error = sanitize_text(str((each.error or {}).get("description", "")))[:120]
-                break
+        if status := reported.get(_identity(fresh)):
+            link.lag, link.reported_at = status.lag, t
+            link.error = sanitize_text(str((status.error or {}).get("description", "")))[:120]
         links.append(link)
         _resolve_origin(state, link)
+    kept = set(map(id, links))
     for link in stream.links:
-        if link not in links:
+        if id(link) not in kept:
             link.cut = min(link.cut, t)
             link.index = len(links)
             links.append(link)
-    stream.links = links[: max(len(configured) + 3, 1)]
+    _set_links(state, stream, links[: len(configured) + 3])
 
 
 def _resolve_origins(state: State) -> None:
-    """Look up the origin of every link again, because a stream or an import may be new."""
+    """Look up the origin of every link again, because an import may be new."""
     for link in [li for stream in state.streams.values() for li in stream.links]:
         _resolve_origin(state, link)
 
@@ -262,11 +283,6 @@ def _to_link(stream: Stream, origin: Origin, *, is_mirror: bool) -> Link:
     )
 
 
-def _same_link(a: Link, b: Link) -> bool:
-    """Return whether two links have the same origin, kind, filter, transforms and API prefix."""
-    return _identity(a) == _identity(b)
-
-
 def _identity(link: Link) -> tuple[object, ...]:
     """Return the fields that identify a link: origin, mirror, filter, transforms and API prefix."""
-    return link.origin.partition("@")[0], link.mirror, link.filter, link.transforms, link.external
+    return link.origin.partition("@")[0], link.mirror, link.filter, tuple(link.transforms), link.external

@@ -140,6 +140,7 @@ def _build_legend(marks: list[Mark]) -> list[Legend]:
         "here": Legend("stored edge base-ground", "square", "message"),
         "spared": Legend("ink edge base-panel2", "square", "removed from origin, kept here"),
         "gone lag": Legend("ghost", "square", "removed or not yet copied"),
+        "unknown": Legend("edge ink3 base-ground", "square", "may have been removed"),
         "filtered": Legend("fill line", "circle", "filtered out"),
         "refused": Legend("dead fill", "square", "rejected"),
     }
@@ -241,7 +242,9 @@ class _Block:
         unknown = "" if origin.record.is_complete and SKIPPED not in origin.record.drops else ABSENT
         for seq in range(self.block.low, origin.last + 1):
             mark_key, x = f"msg/{origin.name}/{seq}", self.block.x(seq)
-            if origin.has(seq):
+            if origin.may_lack(seq):
+                self.draw_unknown(mark_key, x, y, origin, seq)
+            elif origin.has(seq):
                 subject = origin.recent.get(seq, "")
                 suffix = f", {short_name(subject, 60)}" if subject else ""
                 title = f"Message {seq} in {short_name(origin.name, 40)}{suffix}."
@@ -269,10 +272,12 @@ class _Block:
     def draw_slot(
         self, key: str, x: float, y: float, text: str, status: str, title: str, light: str = ""
     ) -> None:
-        """Draw one message's box; `status` is here, spared (removed upstream), gone or lag (uncopied)."""
+        """Draw one message's box; `status` is here, spared (removed upstream), unknown, gone or lag."""
         classes, width, style = "stored edge base-ground", 1.75, "t11 num middle"
         if status == "spared":
             classes, style = "ink edge base-panel2", "t11 w6 num middle"
+        elif status == "unknown":
+            classes, width, style = "edge ink3 base-ground", 1.0, "t11 ink3 num middle"
         elif status in ("gone", "lag"):
             classes, width, style = "ghost", 1.0, "t11 ink3 num middle"
         box_width = self.block.slot
@@ -282,6 +287,11 @@ class _Block:
             pen.label("n", box_width / 2, 15, text, style)
         lights = [light] if light else []
         self.pen.add(pen.group(title, x=x, y=y - SLOT / 2, state={"what": status}, light=lights))
+
+    def draw_unknown(self, key: str, x: float, y: float, stream: Stream, seq: int) -> None:
+        """Draw the box of a message that may be among removals which were only counted."""
+        title = f"Message {seq} may have been removed from {short_name(stream.name, 40)}."
+        self.draw_slot(key, x, y, str(seq), "unknown", title)
 
     def draw_bar(self, key: str, stream: Stream, y: float, first: int, last: int) -> None:
         """Draw the sequences `first` to `last` as a labelled bar with gaps for removed messages.
@@ -400,11 +410,10 @@ class _Block:
             copy_seq = seq if link.mirror else numbers.get(seq, 0)
             light = f"msg/{link.origin}/{seq}"
             name = short_name(link.copy, 40)
-            if (
-                copy_seq
-                and copy.has(copy_seq)
-                and not (link.mirror and link.cut < math.inf and seq > origin.last)
-            ):
+            is_copy = copy_seq and not (link.mirror and link.cut < math.inf and seq > origin.last)
+            if is_copy and copy.may_lack(copy_seq):
+                self.draw_unknown(mark_key, x, y, copy, copy_seq)
+            elif is_copy and copy.has(copy_seq):
                 gone = bool(origin.last) and not origin.has(seq) and link.cut == math.inf
                 number = f" as sequence {copy_seq}" if copy_seq != seq else ""
                 title = f"Message {seq} from {short_name(link.origin, 40)} is stored in {name}{number}"
@@ -420,7 +429,7 @@ class _Block:
                 self.draw_filtered(
                     mark_key, x, y, f"Message {seq} does not match the filter of {name}.", light
                 )
-            elif origin.has(seq) and seq > end and link.cut == math.inf:
+            elif origin.has(seq) and not origin.may_lack(seq) and seq > end and link.cut == math.inf:
                 self.draw_slot(mark_key, x, y, "", "lag", f"{name} has not copied message {seq} yet.", light)
 
     def draw_filtered(self, key: str, x: float, y: float, title: str, light: str) -> None:

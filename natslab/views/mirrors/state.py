@@ -12,7 +12,7 @@ from natslab.views._contract import ViewState
 from natslab.views._counts import Count, StreamLabels
 
 # Limits on how many of each are tracked individually; the counters are unbounded.
-MAX_MISSING, MAX_RECENT, MAX_BOUNCES, MAX_WIRES = 500, 64, 20, 400
+MAX_MISSING, MAX_RECENT, MAX_BOUNCES = 500, 64, 20
 
 
 class Link(msgspec.Struct, omit_defaults=True):
@@ -66,6 +66,7 @@ class Stream(StreamLabels, omit_defaults=True):
     last_tracked: int = 0  # the newest sequence that was reported individually
     published_directly: int = 0  # messages published directly, not copied
     links: list[Link] = []  # its mirror or its sources
+    carried: int = 0  # the sum of their `carried`
     early: list[tuple[str, int, float]] = []  # seen before its config: (source header, sequence, time)
     gone: float = math.inf
 
@@ -89,7 +90,7 @@ class Stream(StreamLabels, omit_defaults=True):
         """The number of messages that it has stored of which natslab has not seen where they came from."""
         if self.record.is_mirror:
             return 0
-        return max(0, self.record.received - self.published_directly - sum(li.carried for li in self.links))
+        return max(0, self.record.received - self.published_directly - self.carried)
 
     def count_carried(self, link: Link) -> Count:
         """Return the number of messages that have come from one of its sources."""
@@ -103,6 +104,10 @@ class Stream(StreamLabels, omit_defaults=True):
     def has(self, seq: int) -> bool:
         """Return whether the stream holds the message with sequence `seq`, as far as is known."""
         return self.gone == math.inf and self.record.holds(seq)
+
+    def may_lack(self, seq: int) -> bool:
+        """Return whether a message that it `has` may be among removals that were only counted."""
+        return self.has(seq) and not self.record.surely_holds(seq)
 
 
 class Wire(msgspec.Struct, omit_defaults=True):
@@ -134,6 +139,8 @@ class State(ViewState, kw_only=True):
     """The lab's streams; `of` limits the view to links from or to the named streams."""
 
     streams: dict[str, Stream] = {}
+    #: An origin's name without its account or domain -> a copy -> the positions of its links to such origins
+    copies: dict[str, dict[str, list[int]]] = {}
     bounces: list[Bounce] = []
     bounced: int = 0
     wires: dict[str, Wire] = {}  # "a>b"
@@ -203,7 +210,8 @@ def can_compute_lag(state: State, link: Link) -> bool:
     if link.mirror:
         return True
     if not link.reached:  # it has copied nothing, if the other sources account for every message
-        return copy.last in (0, sum(other.carried for other in copy.links if other.origin != link.origin))
+        alike = (copy.links[i] for i in state.copies[link.origin.partition("@")[0]][link.copy])
+        return copy.last in (0, copy.carried - sum(li.carried for li in alike if li.origin == link.origin))
     return copy.last_tracked == copy.last
 
 
@@ -236,8 +244,9 @@ def unreachable_reason(state: State, link: Link) -> str:
     for server in (origin.place, copy.place):
         if (status := state.servers.get(server, "up")) in ("down", "frozen"):
             return f"{server} is {status}"
+    if not (blocked := [w for w in state.wires.values() if w.blocked]):
+        return ""
     reachable, ends = _reachable_from(state, copy.place), {origin.place, copy.place}
-    blocked = [w for w in state.wires.values() if w.blocked]
     direct = [w for w in blocked if {w.a, w.b} == ends]
     # Routes do not relay, so a blocked direct route cannot be bypassed.
     if origin.place in reachable and not any(w.type == "route" for w in direct):

@@ -42,9 +42,14 @@ def _describe_section(section: Section) -> tuple[str, str]:
         )
     row = min(section.rows, key=urgency_key, default=None)
     if row is None or row.status == "not known":
+        is_unread = any(
+            each.meta and each.meta.chunks is None for each in section.rows if each.status == "not known"
+        )
         return (
             f"{store} has {pluralize(section.bucket.messages, 'message')}.",
-            "A meta record could not be read in full.",
+            "A meta record could not be read in full."
+            if is_unread
+            else "Not all of them have been observed.",
         )
     name, chunks = f"“{short_name(row.name, 24)}”", pluralize(row.kept, "chunk")
     match row.status:

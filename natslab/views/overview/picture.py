@@ -14,7 +14,7 @@ from natslab.views._contract import blank_scene
 from natslab.views._findings import format_rule
 from natslab.views._rows import draw_omission
 from natslab.views.overview import evidence, servers
-from natslab.views.overview.state import MAX_ROWS, State
+from natslab.views.overview.state import MAX_LISTED, MAX_ROWS, State
 from natslab.views.overview.summary import describe
 
 TITLE = "Overview"
@@ -36,11 +36,13 @@ def draw(state: State) -> Scene:
     shown, rest = state.findings[:limit], state.findings[limit:]
     has_room = state.detail or len(shown) < SIMPLE_ROWS
     numbers = {f.server: n for n, f in reversed(list(enumerate(shown, 1))) if f.level == "trouble"}
-    y = servers.draw_map(scene, overview.servers, numbers, 112) + 12 if has_room else 106
+    y = servers.draw_map(scene, overview, numbers, 112) + 12 if has_room else 106
     for n, finding in enumerate(shown, 1):
         y = _draw_finding(scene, n, finding, y)
     if rest:
-        text = f"and {format_int(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
+        where = " in the table" * (limit + len(rest) <= MAX_LISTED)
+        text = f"and {format_int(len(rest))} more{where}: {', '.join(f.name for f in rest[:20])}"
+        text += ", …" * (len(rest) > 20)
         scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", max_width=scene.width - 80))
         y += 30
     if overview.counts and has_room:

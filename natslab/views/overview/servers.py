@@ -9,7 +9,8 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark, Scene
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, sanitize_text, text_width
-from natslab.tape.overview import Node
+from natslab.tape.overview import Node, Overview
+from natslab.views._counts import Count
 
 MAX_SERVERS = 15  # servers that are drawn
 _CELL_WIDTH, _CELL_HEIGHT = 150, 56  # per server
@@ -21,11 +22,12 @@ def draw_badge(pen: Pen, n: int, x: float, y: float, r: float, *, strong: bool =
     pen.label("number", x, y + 4, str(n), f"t11 w6 middle {'ground' if strong else 'ink2'}")
 
 
-def draw_map(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -> float:
+def draw_map(scene: Scene, overview: Overview, numbers: dict[str, int], top: float) -> float:
     """Add the clusters to `scene`, left to right with wrapping, and return the y below them.
 
     `numbers` maps a server to its first finding. If there are too many servers, those with problems are kept.
     """
+    nodes, is_exact = overview.servers, overview.all_connections
     drawn = {n.name for n in sorted(nodes, key=lambda n: (n.up, n.name not in numbers))[:MAX_SERVERS]}
     per_row = int((scene.width - 48 - 16) // _CELL_WIDTH)
     x, bottom = 24.0, top
@@ -44,7 +46,7 @@ def draw_map(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: floa
         scene.marks += pen.marks
         for j, node in enumerate(members):
             pos = x + 34 + _CELL_WIDTH * (j % per_row), top + head + 28 + _CELL_HEIGHT * (j // per_row)
-            scene.marks.append(_draw_server(node, numbers.get(node.name, 0), *pos))
+            scene.marks.append(_draw_server(node, numbers.get(node.name, 0), *pos, is_exact=is_exact))
         x, bottom = x + width + 12, max(bottom, top + height)
     if len(nodes) > MAX_SERVERS:
         pen = Pen("servers")
@@ -56,15 +58,15 @@ def draw_map(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: floa
     return bottom
 
 
-def _draw_server(node: Node, finding: int, x: float, y: float) -> Mark:
-    """Return a server's mark with its client and leader counts, and a badge unless `finding` is 0."""
+def _draw_server(node: Node, finding: int, x: float, y: float, *, is_exact: bool) -> Mark:
+    """Return a server's mark with its client and leader counts, and a badge unless `finding` is 0.
+
+    Unless `is_exact`, natslab has not read all of its connections.
+    """
     pen = Pen(f"srv/{node.name}")
     pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
-    lines = (
-        [pluralize(node.clients, "client"), f"leads {pluralize(node.leads, 'stream')}"]
-        if node.up
-        else ["not responding"]
-    )
+    clients = pluralize(node.clients, "client") + " seen" * (not is_exact)
+    lines = [clients, f"leads {pluralize(node.leads, 'stream')}"] if node.up else ["not responding"]
     runs = [(fit(line, 102, "t11"), "t11 ink2") for line in lines]
     if text_width(sanitize_text(node.name), "t12 w6") <= 32:
         pen.label(
@@ -78,11 +80,9 @@ def _draw_server(node: Node, finding: int, x: float, y: float) -> Mark:
         pen.label(f"line{i}", x + 27, y + 11 - 7 * len(runs) + 14 * i, [run])
     if finding:
         draw_badge(pen, finding, x + 14, y - 16, 8.5)
-    status = (
-        f"has {lines[0]} and is the leader of {pluralize(node.leads, 'stream')}"
-        if node.up
-        else "is not responding"
-    )
+    clients = Count(node.clients, is_exact).format("client")
+    status = f"has {clients} and is the leader of {pluralize(node.leads, 'stream')}"
+    status = status if node.up else "is not responding"
     return pen.group(
         f"Server {sanitize_text(node.name)} {status}.", state={"version": sanitize_text(node.version)}
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import spell_number
+from natslab._util.text import format_int, spell_number
 from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import Table, describe_outage
@@ -81,7 +81,9 @@ def finding_cells(finding: Finding) -> list[str]:
 
 
 def table(state: State) -> Table:
-    """Return a table with a row per finding, most urgent first, up to MAX_LISTED."""
-    findings = state.findings[:MAX_LISTED]
-    keys = [f"finding/{i + 1}" if i < MAX_ROWS else "more" for i in range(len(findings))]
-    return Table(COLUMNS, [finding_cells(finding) for finding in findings], keys)
+    """Return a table with a row per finding, most urgent first; those beyond MAX_LISTED are counted."""
+    findings = state.findings
+    rows = [finding_cells(finding) for finding in findings[:MAX_LISTED]]
+    if len(findings) > MAX_LISTED:
+        rows.append([f"and {format_int(len(findings) - MAX_LISTED)} more", "", "", ""])
+    return Table(COLUMNS, rows, [f"finding/{i + 1}" if i < MAX_ROWS else "more" for i in range(len(rows))])

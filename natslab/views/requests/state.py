@@ -17,7 +17,6 @@ from natslab.views._unobserved import Unobserved
 MAX_REQUESTS = 50  # requests stored individually
 MAX_REPLIES = 50  # replies stored individually per request
 MAX_OPEN = 5_000  # older requests whose outcome is still awaited
-MAX_SUBS = 10_000  # open subscriptions tracked
 MAX_KINDS = 60  # (outcome, subject) pairs of older requests counted separately
 
 #: Prefixes of internal subjects, shown only if the view's filters name them.
@@ -128,7 +127,9 @@ class State(ViewState, kw_only=True):
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     requests_by_id: dict[str, Request] = {}  # the newest, by id
     of_inbox: dict[str, str] = {}  # inbox, or id of a reply -> id of the request
-    subs: dict[str, tuple[str, str, str]] = {}  # "client/sid" -> client, pattern, queue
+    subs: dict[str, dict[int, str]] = {}  # client -> sid -> the key of its entry in `interests`
+    #: A subject, or "" for all patterns with wildcards -> "client/sid" -> client, pattern, queue
+    interests: dict[str, dict[str, tuple[str, str, str]]] = {}
     streams: dict[str, list[str]] = {}  # the subjects of those that send PubAcks
     total: int = 0
     evicted_counts: dict[
@@ -212,8 +213,8 @@ def fold(state: State, event: Event) -> None:
         if report.config.subjects and not report.config.no_ack:
             state.streams[report.name] = report.config.subjects
     elif isinstance(event, Conn) and event.state == "closed":
-        for key in [k for k, sub in state.subs.items() if sub[0] == event.client]:
-            del state.subs[key]
+        for sid in list(state.subs.get(event.client, ())):
+            _remove_sub(state, event.client, sid)
         ids = [id for id, request in state.requests_by_id.items() if request.requester == event.client]
         for id in (*ids, *(id for id, (client, _) in state.evicted_open.items() if client == event.client)):
             _abandon(state, id, event.t)
@@ -238,13 +239,25 @@ def _may_have_requests(state: State, event: Many) -> bool:
 def _on_sub(state: State, event: Sub) -> None:
     """Add an opened subscription to `state.subs`, or remove a closed one.
 
-    Inboxes, natslab's own subjects and any beyond MAX_SUBS are not added.
+    Inboxes and natslab's own subjects are not added.
     """
-    key = f"{event.client}/{event.sid}"
-    if event.state == "closed":
-        state.subs.pop(key, None)
-    elif len(state.subs) < MAX_SUBS and not event.subject.startswith(("_INBOX.", "_NATSLAB.")):
-        state.subs[key] = (event.client, event.subject, event.queue)
+    _remove_sub(state, event.client, event.sid)
+    if event.state != "closed" and not event.subject.startswith(("_INBOX.", "_NATSLAB.")):
+        key = "" if "*" in event.subject or ">" in event.subject else event.subject
+        state.subs.setdefault(event.client, {})[event.sid] = key
+        interest = event.client, event.subject, event.queue
+        state.interests.setdefault(key, {})[f"{event.client}/{event.sid}"] = interest
+
+
+def _remove_sub(state: State, client: str, sid: int) -> None:
+    """Remove a subscription from `state.subs` and `state.interests`, if it is there."""
+    if (key := state.subs.get(client, {}).pop(sid, None)) is None:
+        return
+    del state.interests[key][f"{client}/{sid}"]
+    if not state.interests[key]:
+        del state.interests[key]
+    if not state.subs[client]:
+        del state.subs[client]
 
 
 def _is_wanted(state: State, event: Pub | Many) -> bool:
@@ -273,7 +286,8 @@ def _on_pub(state: State, event: Pub) -> None:
     among = {
         client: queue
         for account, subject in find_arrivals(state, event.client, event.subject)
-        for client, pattern, queue in state.subs.values()
+        for key in (subject, "")
+        for client, pattern, queue in state.interests.get(key, {}).values()
         if matches(pattern, subject) and client_account(state, client) == account
     }
     streams = (

@@ -149,14 +149,17 @@ def _note_change(state: State, key: str, pattern: str) -> None:
 
 
 def _add_sub(state: State, sub: Subscription) -> None:
-    """Add a subscription to `state.subs` and to the `state.keys_by_interest` index."""
+    """Add a subscription to `state.subs` and to its indexes."""
     state.subs[sub.key] = sub
+    state.keys_by_client.setdefault(sub.client, {})[sub.key] = True
     state.keys_by_interest.setdefault(f"{sub.client} {sub.subject} {sub.queue}", []).append(sub.key)
 
 
 def _remove_sub(state: State, sub: Subscription) -> None:
-    """Remove a subscription from `state.subs` and from the `state.keys_by_interest` index."""
-    del state.subs[sub.key]
+    """Remove a subscription from `state.subs` and from its indexes."""
+    del state.subs[sub.key], state.keys_by_client[sub.client][sub.key]
+    if not state.keys_by_client[sub.client]:
+        del state.keys_by_client[sub.client]
     index_key = f"{sub.client} {sub.subject} {sub.queue}"
     state.keys_by_interest[index_key].remove(sub.key)
     if not state.keys_by_interest[index_key]:
@@ -189,9 +192,8 @@ def _on_conn(state: State, event: Conn) -> None:
         state.places[event.client] = event.place
     if event.state == "open" and not event.no and event.client not in state.external_clients:
         state.external_clients.append(event.client)
-    for sub in state.subs.values():
-        if sub.client != event.client:
-            continue
+    for key in state.keys_by_client.get(event.client, ()):
+        sub = state.subs[key]
         was_open = sub.open
         sub.denied |= f'subscription to "{sub.subject.lower()}"' in event.why.lower()
         if event.state == "open" and not sub.open and sub.limit < 0:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from natslab.tape.observations import misses
 from natslab.views._accounts import client_account, stream_account
 from natslab.views.routing.state import Message, State
@@ -33,6 +35,10 @@ def explain_miss(state: State, message: Message, verdicts: Iterable[Verdict]) ->
             )
             for opened, _ in spans
         ]
+    for i, each in enumerate(interests):
+        is_open = each.opened < message.n < each.closed
+        if each.reached_limit and is_open and state.was_served_after(message, each.client, each.pattern):
+            interests[i] = replace(each, reached_limit=0)
     home = client_account(state, message.publisher)
     streams = [
         (name, pattern)

@@ -318,6 +318,7 @@ class State(ViewState, kw_only=True):
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     series: Series = msgspec.field(default_factory=Series)
     keys_by_interest: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
+    keys_by_client: dict[str, dict[str, bool]] = {}
     forgotten: list[
         str
     ] = []  # `keys_by_interest` keys of closed lab subscriptions that were pruned from `subs`
@@ -372,6 +373,15 @@ class State(ViewState, kw_only=True):
             if subject in (message.subject, message.published_as):
                 return message.receivers
         return []
+
+    def was_served_after(self, message: Message, client: str, pattern: str) -> bool:
+        """Return whether a trace shows that a client's subscription got a message later than `message`."""
+        return any(
+            (hop.step, hop.via, hop.client, hop.sub, hop.error) == ("egress", "client", client, pattern, "")
+            for later in (*self.messages, *self.pending.values())
+            if later.n > message.n and not later.dry
+            for hop in later.hops
+        )
 
     def account_of(self, sub: Subscription) -> str:
         """Return the account that a subscription is in, or "" if it is not known yet."""

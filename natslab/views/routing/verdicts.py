@@ -461,7 +461,8 @@ class _Trace:
     def check_plain(self, v: Verdict) -> None:
         """Set `differs` for a subscription without a queue, unless its limit or a race explains the trace."""
         if v.matched and not v.has_received and not v.why:
-            if 0 < v.sub.limit <= v.sub.received:
+            is_ended = 0 < v.sub.limit <= v.sub.received
+            if is_ended and not self.state.was_served_after(self.message, v.sub.client, v.sub.subject):
                 v.why = [(f"reached its limit of {format_int(v.sub.limit)}", "")]
             else:
                 self._explain_unregistered(v)

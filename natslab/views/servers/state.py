@@ -26,7 +26,7 @@ class State(ViewState, kw_only=True):
 
         def urgency_key(name: str) -> tuple[bool, int]:
             problem = not self.answers(name) or self.slow(name) or self.restarts(name)
-            return not problem, self.series[name][0].in_msgs - self.series[name][-1].in_msgs
+            return not problem, -self.peak_rate(name)
 
         return sorted(sorted(self.series, key=urgency_key)[:MAX_SERVERS], key=natural_key)
 
@@ -49,6 +49,10 @@ class State(ViewState, kw_only=True):
             if old.server_id == new.server_id and new.t - old.t >= MIN_INTERVAL / 4:
                 rates.append((new.t, (getattr(new, field) - getattr(old, field)) / (new.t - old.t)))
         return rates
+
+    def peak_rate(self, name: str) -> int:
+        """Return a server's highest rate of incoming messages per second, rounded; 0 if none is known."""
+        return round(max((rate for _, rate in self.points(name, "in_msgs")), default=0))
 
     def slow(self, name: str) -> list[tuple[float, int]]:
         """Return (tape time, increase) for each reading in which a server's slow consumer count grew."""

@@ -37,11 +37,6 @@ def format_current(state: State, name: str, field: str) -> str:
     return format_value(field, points[-1][1]) if is_current else "-"
 
 
-def _peak_rate(state: State, name: str) -> int:
-    """Return a server's highest rate of incoming messages per second, rounded; 0 if none is known."""
-    return round(max((rate for _, rate in state.points(name, "in_msgs")), default=0))
-
-
 def _count_slow(state: State, name: str) -> int:
     """Return how many new slow consumers a server counted during its series."""
     return sum(count for _, count in state.slow(name))
@@ -57,7 +52,7 @@ def describe(state: State) -> tuple[str, str]:
     note = (
         "The figures include traffic between servers and natslab's own connections and monitoring requests."
     )
-    peaks = sorted((_peak_rate(state, name), name) for name in state.shown)
+    peaks = sorted((state.peak_rate(name), name) for name in state.shown)
     if step(state) == _RATES and peaks[1:] and peaks[-2][0] >= max(_BUSY, peaks[-1][0] / 2):
         note = (
             f"{short_name(peaks[-2][1])} received up to {format_int(peaks[-2][0])}. "
@@ -97,10 +92,10 @@ def _headline(state: State) -> str:
             return f"{short_name(name)} restarted, which reset its counters."
     if not any(state.points(name, "in_msgs") for name in shown):
         return "Rates will appear after the next report."
-    name = max(shown, key=lambda name: _peak_rate(state, name))
+    name = max(shown, key=state.peak_rate)
     qualifier = " was the busiest and" if len(shown) > 1 else ""
     return (
-        f"{short_name(name)}{qualifier} received up to {pluralize(_peak_rate(state, name), 'message')} "
+        f"{short_name(name)}{qualifier} received up to {pluralize(state.peak_rate(name), 'message')} "
         "per second."
     )
 
@@ -113,7 +108,7 @@ def table(state: State) -> Table:
             name,
             state.servers[name],
             *(format_current(state, name, field) for field in FIELDS),
-            *map(format_int, (_peak_rate(state, name), _count_slow(state, name), len(state.restarts(name)))),
+            *map(format_int, (state.peak_rate(name), _count_slow(state, name), len(state.restarts(name)))),
         ]
         for name in shown
     ]

@@ -12,7 +12,7 @@ import msgspec
 
 from natslab.tape.event import Conn, Event, Many, Pub, Recv, Snap, Sub
 from natslab.views._contract import fold_common, qualify_name
-from natslab.views.services.state import Endpoint, Instance, State, endpoints_of
+from natslab.views.services.state import Endpoint, Instance, State, endpoints_of, filter_instance
 
 MAX_ANSWERS, MAX_PENDING = 60, 1000  # latencies and pending requests kept per endpoint
 MAX_ENDED = 50  # ended instances that are kept
@@ -75,8 +75,9 @@ def _ensure_instance(state: State, service: str, id: str, client: str) -> Instan
     one also evicts the oldest ended instances.
     """
     if id not in state.instances:
-        for old in [key for key, instance in state.instances.items() if instance.gone][:-MAX_ENDED]:
-            del state.instances[old]
+        if state.seen % max(1, len(state.instances) // MAX_ENDED) == 0:  # a search costs more among many
+            for old in [key for key, instance in state.instances.items() if instance.gone][:-MAX_ENDED]:
+                state.has_forgotten |= filter_instance(state.instances.pop(old), state.of) is not None
         state.seen += 1
         state.instances[id] = Instance(key=f"instance/{state.seen}", service=service, name=id[-6:])
     instance = state.instances[id]
@@ -122,6 +123,7 @@ def _handle_message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
     """
     if isinstance(event, Many):
         if event.way == "pub":
+            endpoint.has_more_open |= bool(endpoint.open)
             endpoint.open.clear()  # their replies may be among the messages that were only counted
         elif event.sid == endpoint.sid:
             endpoint.arrived += event.count

@@ -79,7 +79,12 @@ def draw(state: State) -> Scene:
     scene.height += 20
     if any(mark.key.endswith("/share") for mark in scene.marks):
         text = "percentages show each version's share of the requests"
-        scene.marks.append(label("shares", scene.width - 24, scene.height + 4, text, "t12 ink3 end"))
+        text += ", without the earliest instances" * state.has_forgotten
+        scene.marks.append(
+            label(
+                "shares", scene.width - 24, scene.height + 4, text, "t12 ink3 end", max_width=scene.width - 48
+            )
+        )
         scene.height += 18
     scene.legend = _build_legend(drawn)
     return scene

@@ -78,11 +78,7 @@ class State(ViewState, kw_only=True):
     instances: dict[str, Instance] = {}
     on: dict[str, list[str]] = {}  # connected client -> ids of its instances
     seen: int = 0  # instances so far
-
-    @property
-    def has_forgotten(self) -> bool:
-        """Whether ended instances were evicted, so that totals over all instances are lower bounds."""
-        return self.seen > len(self.instances)
+    has_forgotten: bool = False  # ended instances that pass the filter were evicted: totals are lower bounds
 
     @property
     def services(self) -> dict[str, list[Instance]]:

@@ -84,11 +84,10 @@ def describe(state: State) -> tuple[str, str]:
     )
     sentence, stats = f"{subject} on {_format_running(state, instances)}.", endpoints_of(instances)
     running = sum(any(not instance.gone for instance in hull.instances) for hull in services)
+    total = Count(len(services), not state.has_forgotten).format("service")
     if running < len(services) > 1:
         verb = "is" if running == 1 else "are"
-        sentence = (
-            f"{running} of {len(services)} services {verb} running, on {_format_running(state, instances)}."
-        )
+        sentence = f"{running} of {total} {verb} running, on {_format_running(state, instances)}."
     lead = "Without the earliest instances" if state.has_forgotten else "So far"
     totals = f"{lead}: {format_counts(stats)}." if stats else ""
     notes = [
@@ -211,7 +210,10 @@ def table(state: State) -> Table:
             result.rows += rows.values()
             result.keys += rows
     if instances := [instance for hull in services for instance in hull.instances]:
-        cells = [pluralize(len(services), "service"), _format_running(state, instances)]
+        cells = [
+            Count(len(services), not state.has_forgotten).format("service"),
+            _format_running(state, instances),
+        ]
         counts = _count_cells(endpoints_of(instances))
         if state.has_forgotten:
             counts = [text and f"at least {text.removeprefix('at least ')}" for text in counts]

@@ -62,11 +62,12 @@ def _ensure_lane(state: State, new: Lane, reporter: str = "") -> Lane:
     """
     if new.key in state.lanes:
         return state.lanes[new.key]
-    t, empty = state.empty.get(reporter, (0.0, []))
+    t, empty = state.empty.get(reporter, (0.0, {}))
     if new.key in empty:
         new.samples.append(Sample(t, 0))
     names = {new.reader, new.reader.partition("#")[0], new.place}
     if not state.of or any(w in names or any(overlaps(w, s) for s in new.reads.split()) for w in state.of):
+        new.is_peak_exact = not state.has_dropped_lanes
         if len(state.lanes) >= MAX_LANES:
             del state.lanes[min(state.lanes.values(), key=lambda lane: lane.urgency).key]
             state.has_dropped_lanes = True
@@ -91,7 +92,7 @@ def _add_sample(state: State, lane: Lane, new: Sample) -> None:
             lane.samples.append(last._replace(t=held, dropped=0, held=True))
         new = new._replace(t=max(new.t, last.t))
     lane.samples.append(new)
-    lane.peak = max(lane.peak, new.waiting)
+    lane.peak, lane.peak_size = max(lane.peak, new.waiting), max(lane.peak_size, new.size)
     del lane.samples[:-MAX_SAMPLES]
 
 
@@ -123,8 +124,8 @@ def _apply_connections(state: State, event: Snap) -> None:
     if event.what == "connz":
         _end_other_lanes(state, event.place, set(rows))
         # A disconnect is reported after the first connz that omits it, so keep the previous one too.
-        state.empty[f"{event.place} before"] = state.empty.get(event.place, (0.0, []))
-        state.empty[event.place] = event.t, [key for key in rows if key not in state.lanes]
+        state.empty[f"{event.place} before"] = state.empty.get(event.place, (0.0, {}))
+        state.empty[event.place] = event.t, {key: True for key in rows if key not in state.lanes}
 
 
 def _update_connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: bool) -> None:
@@ -173,4 +174,4 @@ def _apply_consumer_report(state: State, event: Snap, report: ConsumerReport) ->
         lane.sent = report.delivered.consumer_seq
         lane.unacked = report.num_ack_pending
     else:
-        state.empty[key] = event.t, [key]
+        state.empty[key] = event.t, {key: True}

@@ -109,7 +109,7 @@ def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     name, limit_text = summary.format_limit(lane)
     runs = [(f"{name} ", "t11 ink2"), (limit_text, "t11 w6")]
     if limit and not to_scale:
-        runs.append((f", far above the peak of {summary.format_level(lane, lane.peak)}", "t11 ink3"))
+        runs.append((f", far above the peak of {summary.format_peak(lane)}", "t11 ink3"))
     pen.label("limit", axis.left, top - (24 if lane.dropped else 10), runs)
     _draw_drops(pen, lane, axis, top - 4)
     if lane.cut:

@@ -36,6 +36,8 @@ class Lane(msgspec.Struct, kw_only=True):
     limit: int = 0  # limit of `waiting`; 0 if none is known
     size_limit: int = 0  # library: bytes
     peak: int = 0
+    peak_size: int = 0  # library: bytes
+    is_peak_exact: bool = True  # False if an earlier lane of this buffer may have been evicted
     sent: int = 0  # messages sent towards the reader
     dropped: int = 0
     unacked: int = 0  # stream
@@ -75,7 +77,7 @@ class State(ViewState, kw_only=True):
     max_msgs: dict[str, int] = {}  # by stream
     starts: dict[str, int] = {}  # times each server has stopped; connection ids then restart at 1
     #: Server or consumer -> time of its last report, and the keys of the buffers that were empty then.
-    empty: dict[str, tuple[float, list[str]]] = {}
+    empty: dict[str, tuple[float, dict[str, bool]]] = {}
 
     def lane(self, reader: str) -> Lane:
         """Return the newest lane of a client or consumer; raise KeyError if it has none."""

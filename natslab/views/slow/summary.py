@@ -16,10 +16,14 @@ def format_level(lane: Lane, level: int) -> str:
     return format_size(level) if lane.where == "server" else pluralize(level, "message")
 
 
+def format_peak(lane: Lane) -> str:
+    """Return a lane's highest level as text, e.g. "12 messages" or "at least 12 messages"."""
+    return "at least " * (not lane.is_peak_exact) + format_level(lane, lane.peak)
+
+
 def is_byte_limited(lane: Lane) -> bool:
     """Return whether a library's buffer came closer to its byte limit than to its message limit."""
-    peak_bytes = max(sample.size for sample in lane.samples)
-    return bool(lane.size_limit) and peak_bytes * lane.limit >= lane.peak * lane.size_limit
+    return bool(lane.size_limit) and lane.peak_size * lane.limit >= lane.peak * lane.size_limit
 
 
 def format_limit(lane: Lane) -> tuple[str, str]:
@@ -72,7 +76,7 @@ def lane_figures(lane: Lane) -> list[tuple[str, str, str]]:
     if lane.where == "stream":
         return [
             ("", "pending", format_int(lane.waiting)),
-            ("stored", "peak backlog", format_int(lane.peak)),
+            ("stored", "peak backlog", Count(lane.peak, lane.is_peak_exact).abbreviate()),
             ("flight", "ack pending", format_int(lane.unacked)),
             ("", "deliveries", format_int(lane.sent)),
         ]
@@ -82,7 +86,7 @@ def lane_figures(lane: Lane) -> list[tuple[str, str, str]]:
             "at disconnect" if lane.cut else "last seen" if lane.ended else "pending",
             format_size(lane.waiting),
         ),
-        ("flight", "peak backlog", format_size(lane.peak)),
+        ("flight", "peak backlog", "≥" * (not lane.is_peak_exact) + format_size(lane.peak)),
         ("", "messages sent to it", format_int(lane.sent)),
         ("", "publisher stalls", format_int(lane.stalls)),
     ]
@@ -141,7 +145,7 @@ def table(state: State) -> Table:
     for lane in select_lanes(state):
         levels = [
             format_level(lane, 0 if lane.ended else lane.waiting),
-            format_level(lane, lane.peak),
+            format_peak(lane),
             " ".join(format_limit(lane)),
         ]
         lost = format_int(lane.lost) if lane.where == "library" else ""

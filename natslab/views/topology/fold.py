@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
@@ -14,12 +15,10 @@ from natslab.views._contract import fold_common
 from natslab.views.topology.state import (
     INTERNAL_ACCOUNTS,
     MAX_ACCOUNTS,
-    MAX_CLIENTS,
+    MAX_REMOVED,
     MAX_SAMPLES,
-    MAX_SERVERS,
     MAX_STEPS,
     MAX_STREAMS,
-    MAX_WIRES,
     Account,
     Client,
     Meta,
@@ -69,14 +68,14 @@ def step(state: State) -> str:
 
 
 def _handle_server(state: State, event: Server) -> None:
-    """Add or update a server in `state.nodes`; ignore new ones above MAX_SERVERS.
+    """Add or update a server in `state.nodes`.
 
     Unless it is live or frozen, drop its reports. A removed server stays in `nodes`, but loses its clients
-    and unmanaged links.
+    and unmanaged links. Beyond MAX_REMOVED of those, the one that was removed first is forgotten.
     """
     node = state.nodes.get(event.name)
     if node is None:
-        if event.state == "removed" or len(state.nodes) >= MAX_SERVERS:
+        if event.state == "removed":
             return
         node = state.nodes[event.name] = Node(name=event.name, since=event.t)
     if event.state != node.state:
@@ -92,23 +91,35 @@ def _handle_server(state: State, event: Server) -> None:
     if not node.live and event.state != "frozen":
         # Its reports are out of date now.
         node.says, node.meta_peers = "", []
-        state.reports.pop(event.name, None)
+        for peers in state.reports.pop(event.name, {}).values():
+            _withdraw_reports(state, event.name, peers)
         for meta in state.meta.values():
             meta.reported_leaders.pop(event.name, None)
-        for wire in state.wires.values():
-            wire.reported_by.pop(event.name, None)
     if event.state == "removed":
         for label in [c.label for c in state.clients.values() if c.place == event.name]:
             del state.clients[label]
         for key in [k for k, w in state.wires.items() if event.name in (w.a, w.b) and not w.is_managed]:
             del state.wires[key]
+        state.kept.pop(event.name, None)
+        removed = [each for each in state.nodes.values() if each.state == "removed"]
+        if len(removed) > MAX_REMOVED:
+            del state.nodes[min(removed, key=lambda each: each.since).name]
+
+
+def _withdraw_reports(state: State, server: str, peers: Iterable[str]) -> None:
+    """Record that a server no longer reports its links to `peers`. Forget those to an unknown server."""
+    for peer in peers:
+        if wire := find_wire(state, server, peer):
+            wire.reported_by.pop(server, None)
+            if not (peer in state.nodes or wire.is_managed):
+                del state.wires[f"{wire.a}>{wire.b}"]
 
 
 def _handle_link(state: State, event: Link) -> None:
     """Add, update or remove a managed link; when it becomes blocked, save the leaf's stream sequences.
 
     They are cleared when it reopens. A new link replaces one in the opposite direction and takes over its
-    reports; above MAX_WIRES it is ignored.
+    reports.
     """
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
@@ -117,8 +128,6 @@ def _handle_link(state: State, event: Link) -> None:
     wire = state.wires.get(key)
     if wire is None:
         reverse = state.wires.pop(f"{event.b}>{event.a}", None)
-        if len(state.wires) >= MAX_WIRES:
-            return
         wire = state.wires[key] = Wire(a=event.a, b=event.b, since=event.t)
         if reverse is not None:
             wire.reported_by, wire.subjects, wire.account = (
@@ -144,7 +153,7 @@ def _handle_link(state: State, event: Link) -> None:
 def _handle_connection(state: State, event: Conn) -> None:
     """Add or update a client from a connection event; remove a closed one, but only flag a lost one.
 
-    In a lab, ignore the internal accounts and new clients above MAX_CLIENTS.
+    In a lab, ignore the internal accounts.
     """
     if event.account in INTERNAL_ACCOUNTS and not state.is_attached:
         return
@@ -154,8 +163,6 @@ def _handle_connection(state: State, event: Conn) -> None:
             state.change = "clients disconnect"
         return
     if client is None:
-        if len(state.clients) >= MAX_CLIENTS and not state.is_attached:  # polling has its own limit
-            return
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
     if event.state != "lost":  # a loss belongs to the step of the fault that caused it
         state.change = "clients reconnect" if client.lost else "clients connect"
@@ -285,7 +292,7 @@ def _apply_connz(state: State, event: Snap) -> None:
     for row in event.data.get("connections") or []:
         label = str(row.get("client", ""))
         client = state.clients.get(label)
-        if client is None and label and len(state.clients) < MAX_CLIENTS:
+        if client is None and label:
             client = state.clients[label] = Client(label=label, place=event.place, since=event.t)
         if client is not None and not client.has_conn_event:
             client.place = event.place
@@ -312,8 +319,6 @@ def _apply_link_report(state: State, event: Snap) -> None:
     for peer, links in by_peer.items():
         wire = find_wire(state, server, peer)
         if wire is None:
-            if len(state.wires) >= MAX_WIRES:
-                continue
             a, b = sorted((server, peer), key=natural_key)
             wire = state.wires[f"{a}>{b}"] = Wire(a=a, b=b, type=kind, since=event.t)
         wire.reported_by[server] = True
@@ -326,11 +331,9 @@ def _apply_link_report(state: State, event: Snap) -> None:
             subjects = {str(s) for link in links for s in link.get("subjects") or []}
             wire.subjects[server] = sorted(s for s in subjects if not s.startswith(INTERNAL_PREFIXES))
             wire.account = str(links[0].get("account") or wire.account)
-    state.reports.setdefault(server, {})[event.what] = sorted(by_peer, key=natural_key)
-    for wire in state.wires.values():
-        far_end = wire.b if wire.a == server else wire.a
-        if wire.type == kind and server in (wire.a, wire.b) and far_end not in by_peer:
-            wire.reported_by[server] = False
+    reports = state.reports.setdefault(server, {})
+    _withdraw_reports(state, server, [peer for peer in reports.get(event.what, ()) if peer not in by_peer])
+    reports[event.what] = sorted(by_peer, key=natural_key)
 
 
 def _add_sample(wire: Wire, meter: str, sample: Sample) -> None:

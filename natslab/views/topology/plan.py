@@ -150,7 +150,9 @@ def plan_topology(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
             break
         largest = max((b for b in boxes), key=lambda b: len(b.nodes))
         if len(largest.nodes) < 3:
-            boxes.remove(max((b for b in boxes if b.side != "core"), key=lambda b: b.row, default=boxes[-1]))
+            dropped = max((b for b in boxes if b.side != "core"), key=lambda b: b.row, default=boxes[-1])
+            boxes.remove(dropped)
+            rest.insert(0, dropped.group)
         else:
             largest.nodes = largest.nodes[:-1]
     start = LEFT if labels else LABELS

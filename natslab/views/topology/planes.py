@@ -39,13 +39,13 @@ def draw_planes(topo: Seen, top: float) -> tuple[list[Mark], float]:
 
 def _draw_plane(topo: Seen, name: str, y: float) -> Mark:
     """Return the plane of account `name` at `y`, with its clients as dots under their server panels."""
-    pen, right, count = Pen(f"acct/{name}"), topo.plan.right, 0
+    pen, right = Pen(f"acct/{name}"), topo.plan.right
+    count = sum(c.account == name for node in topo.nodes for c in topo.clients(node.name))
     d = f"M{LABELS + SKEW:g} {y:g}H{right:g}L{right - SKEW:g} {y + HEIGHT:g}H{LABELS:g}Z"
     pen.path("plane", d, "edge line base-panel round")
     pen.label("name", LABELS + 26, y + HEIGHT / 2 + 5, name, "t14 w6", max_width=86)
     for box in topo.plan.boxes:
         members = [c for n in box.nodes for c in topo.clients(n.name) if c.account == name]
-        count += len(members)
         if members and box.row == 0:
             pen.add(*_draw_dots(f"{pen.key}/{box.group.name}", box, len(members), y + HEIGHT / 2))
     title = (

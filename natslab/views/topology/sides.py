@@ -77,19 +77,14 @@ def _cluster_name(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
 
 def connected_parts(names: Iterable[str], wires: list[Wire]) -> list[list[str]]:
     """Return `names` split into the sets that blocked links separate, largest first."""
-    remaining, components = list(names), []
-    neighbours: dict[str, set[str]] = {name: set() for name in remaining}
-    blocked = {frozenset((w.a, w.b)) for w in wires if w.blocked}
-    for a in remaining:
-        neighbours[a] = {b for b in remaining if b != a and frozenset((a, b)) not in blocked}
+    remaining, components = set(names), []
+    blocked = {pair for w in wires if w.blocked for pair in ((w.a, w.b), (w.b, w.a))}
     while remaining:
-        todo, part = [remaining[0]], []
-        while todo:
-            current = todo.pop()
-            if current in remaining:
-                remaining.remove(current)
-                part.append(current)
-                todo += neighbours[current]
+        part = [remaining.pop()]
+        for current in part:  # it grows
+            neighbours = [name for name in remaining if (current, name) not in blocked]
+            remaining.difference_update(neighbours)
+            part += neighbours
         components.append(sorted(part, key=natural_key))
     return sorted(components, key=lambda p: (-len(p), natural_key(p[0])))
 

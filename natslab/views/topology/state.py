@@ -6,9 +6,8 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-# Limits on how many of each are tracked.
-MAX_SERVERS, MAX_CLIENTS, MAX_ACCOUNTS, MAX_STREAMS = 64, 2_000, 40, 1_000
-MAX_WIRES = MAX_SERVERS * (MAX_SERVERS - 1) // 2
+# Limits on how many of each are tracked. Servers, links and clients are counted, so all that exist are kept.
+MAX_REMOVED, MAX_ACCOUNTS, MAX_STREAMS = 64, 40, 1_000
 MAX_SAMPLES = 8  # counter samples kept per link
 RATE_WINDOW = 1.2  # seconds over which message rates are averaged
 RATE_MAX_AGE = 3.0  # seconds after which a rate is stale

@@ -163,9 +163,9 @@ def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator
     small, large = sides[-1], sides[0]
     text = f"{format_names(small)} {_is_or_are(small)} cut off from {format_names(large)}."
     if len(sides) > 2:
-        parts = join_names([format_names(side, 3) for side in sides[:4]])
+        parts = join_names([format_names(side, 3) for side in sides])
         text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions: {parts}."
-        if len(text) > SENTENCE:
+        if len(sides) > 4 or len(text) > SENTENCE:
             text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions."
     elif blocked_state(inside) == "held":
         text = f"{format_names(small)} cannot reach {format_names(large)} because the links are held."
@@ -268,7 +268,7 @@ def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
     """Yield a headline and note for each leafnode cut off from its hub, adding its links to `covered`."""
     for leaf in [g for g in topo.groups if g.leaf]:
         hub = hub_of(topo, leaf)
-        wires = links_between(topo.wires, leaf, hub) if hub is not None else []
+        wires = links_between(topo.wires_of(leaf), leaf, hub) if hub is not None else []
         blocked = [w for w in wires if w.blocked]
         if hub is None or not blocked or len(blocked) < len(wires):
             continue
@@ -386,7 +386,7 @@ def _describe_healthy(topo: Seen) -> Summary:
             "is connected to" if len(leafs) == 1 else "are connected to",
         )
         hub = short_name(next(iter(hubs)), 20) if len(hubs) == 1 else "their hubs"
-        connected = all(any(w.there for w in topo.wires if {w.a, w.b} & set(g.names)) for g in leafs)
+        connected = all(any(w.there for w in topo.wires_of(g)) for g in leafs)
         if not connected:
             reach = "is not connected to" if len(leafs) == 1 else "are not all connected to"
         note = "A leafnode opens the connection. Only subjects that the other side has interest in cross it."

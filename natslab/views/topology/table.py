@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize
@@ -57,9 +58,11 @@ def table(state: State) -> Table:
             wire.key, f"{wire.a} – {wire.b}", wire.type, format_link_state(wire), "",
             _format_rates(topo, wire), ", ".join(_link_notes(state, wire)),
         )  # fmt: skip
+    counts = Counter(client.account for node in topo.nodes for client in topo.clients(node.name))
     for name in account_names(state):
-        count = sum(c.account == name for c in state.clients.values())
-        add_row(f"acct/{name}", name, "account", "", format_int(count), "", _format_imports(state, name))
+        add_row(
+            f"acct/{name}", name, "account", "", format_int(counts[name]), "", _format_imports(state, name)
+        )
     add_row("total/", "all", "", "", format_int(topo.count), "", ", ".join(_total_notes(topo)))
     return result
 
@@ -120,10 +123,11 @@ def _format_rates(topo: Seen, *wires: Wire) -> str:
 
 
 def _format_imports(state: State, name: str) -> str:
-    """Return an account's first four imports as comma-separated text; "" if it has none."""
+    """Return an account's first four imports as text, with the number of the others; "" if it has none."""
     account = state.accounts.get(name)
-    imports = account.imports[:4] if account is not None else []
-    return ", ".join(f"{kind} {subject} from {exporter}" for kind, exporter, subject, _ in imports)
+    imports = account.imports if account is not None else []
+    listed = ", ".join(f"{kind} {subject} from {exporter}" for kind, exporter, subject, _ in imports[:4])
+    return listed + f" and {format_int(len(imports) - 4)} more" * (len(imports) > 4)
 
 
 def _total_notes(topo: Seen) -> Iterator[str]:

@@ -21,14 +21,16 @@ class Seen(msgspec.Struct):
     wires: list[Wire]
     groups: list[Group]
     plan: Plan
-    sorted_clients: dict[str, list[Client]] = {}  # cache by server; there may be thousands
+    clients_by_server: dict[str, list[Client]]
+    wires_by_server: dict[str, list[Wire]]
 
     def clients(self, server: str) -> list[Client]:
-        """Return the clients of a server sorted by label; the result is cached."""
-        if server not in self.sorted_clients:
-            connected = [c for c in self.state.clients.values() if c.place == server]
-            self.sorted_clients[server] = sorted(connected, key=lambda c: natural_key(c.label))
-        return self.sorted_clients[server]
+        """Return the clients of a server sorted by label."""
+        return self.clients_by_server.get(server, [])
+
+    def wires_of(self, group: Group) -> list[Wire]:
+        """Return the links of a group's servers; one between two of them appears twice."""
+        return [wire for node in group.nodes for wire in self.wires_by_server.get(node.name, ())]
 
     def leads(self, group: Group) -> str:
         """Return the name of the meta leader if it is in this cluster and not down, else ""."""
@@ -45,7 +47,13 @@ def build_topology(state: State) -> Seen:
     """Return the visible servers and links of `state`, grouped and laid out."""
     nodes, wires = filter_topology(state)
     groups = group_nodes(nodes, wires)
-    return Seen(state, nodes, wires, groups, plan_topology(state, groups, wires))
+    topo = Seen(state, nodes, wires, groups, plan_topology(state, groups, wires), {}, {})
+    for client in sorted(state.clients.values(), key=lambda client: natural_key(client.label)):
+        topo.clients_by_server.setdefault(client.place, []).append(client)
+    for wire in wires:
+        for server in (wire.a, wire.b):
+            topo.wires_by_server.setdefault(server, []).append(wire)
+    return topo
 
 
 def gateway_bundles(topo: Seen) -> list[tuple[Group, Group, list[Wire]]]:
@@ -118,4 +126,6 @@ def count_stored_since(state: State, wire: Wire) -> int:
 
 def hub_of(topo: Seen, leaf: Group) -> Group | None:
     """Return the first other group that a leafnode has a link to, or None."""
-    return next((g for g in topo.groups if g is not leaf and links_between(topo.wires, leaf, g)), None)
+    return next(
+        (g for g in topo.groups if g is not leaf and links_between(topo.wires_of(leaf), leaf, g)), None
+    )

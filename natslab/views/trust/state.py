@@ -71,6 +71,7 @@ class Row(msgspec.Struct):
     user: User
     account: Account
     login: User | None
+    is_login_known: bool = True  # False if an older login may have been forgotten
 
     @property
     def key(self) -> str:
@@ -99,12 +100,19 @@ class Row(msgspec.Struct):
 
     @property
     def outcome(self) -> str:
-        """The login status: the server's error, "connected", "accepted", "refused earlier" or "none seen"."""
+        """The login status: the server's error, "connected", "accepted", "refused earlier" or none."""
         if self.login and self.refused:
             return self.login.answer
         if self.user.connections:
             return "connected"
-        return "none seen" if self.login is None else "refused earlier" if self.login.answer else "accepted"
+        if self.login is None:
+            return "none seen" if self.is_login_known else "none recently"
+        return "refused earlier" if self.login.answer else "accepted"
+
+    @property
+    def is_urgent(self) -> bool:
+        """Whether the user has a fault or was refused."""
+        return bool(self.fault) or self.refused
 
 
 Branch = tuple[Account, list[Row]]
@@ -115,6 +123,7 @@ class State(ViewState):
 
     trust: Trust = msgspec.field(default_factory=Trust)
     logins: dict[str, User] = {}  # the newest last
+    has_forgotten: bool = False  # an older login was evicted
 
     def branches(self) -> list[Branch]:
         """Return (account, user rows) pairs that pass the filter; signed accounts on the server first.
@@ -123,13 +132,12 @@ class State(ViewState):
         if they have users.
         """
         by_id: dict[str, Branch] = {a.id: (a, []) for a in self.trust.accounts}
+        ids = {a.name: a.id for a in reversed(self.trust.accounts) if a.name}
         listed = {u.id for u in self.trust.users}
         for user in [*self.trust.users, *(u for u in self.logins.values() if u.id not in listed)]:
-            key = user.issuer or next(
-                (a.id for a in self.trust.accounts if a.name == user.account != ""), user.account
-            )
+            key = user.issuer or ids.get(user.account, user.account)
             account, rows = by_id.setdefault(key, (Account(key, user.account, kept=bool(key)), []))
-            rows.append(Row(user, account, self.logins.get(user.id)))
+            rows.append(Row(user, account, self.logins.get(user.id), not self.has_forgotten))
         wanted = [
             (account, sorted(rows, key=lambda row: row.name))
             for account, rows in by_id.values()
@@ -146,11 +154,13 @@ class State(ViewState):
         return next((row for row in self.rows() if row.name == name), None)
 
     def shown(self) -> list[Branch]:
-        """Return the accounts and users that fit in the picture, preferring those with faults."""
+        """Return the accounts and users that fit in the picture, preferring those with a problem."""
         branches = self.branches()
-        urgent = sorted(branches, key=lambda b: not (b[0].fault or any(row.fault for row in b[1])))
+        urgent = sorted(
+            branches, key=lambda b: not (b[0].fault or b[0].stale or any(r.is_urgent for r in b[1]))
+        )
         return [
-            (account, sorted(sorted(rows, key=lambda row: not row.fault)[:MAX_USERS], key=rows.index))
+            (account, sorted(sorted(rows, key=lambda row: not row.is_urgent)[:MAX_USERS], key=rows.index))
             for account, rows in sorted(urgent[:MAX_ACCOUNTS], key=branches.index)
         ]
 
@@ -174,3 +184,4 @@ def fold(state: State, event: Event) -> None:
         state.logins[login.id] = login
         if len(state.logins) > MAX_LOGINS:
             del state.logins[next(iter(state.logins))]
+            state.has_forgotten = True

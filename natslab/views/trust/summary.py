@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from natslab._util.text import pluralize
 from natslab.drawing.text import first_fitting, fit, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._counts import Count
 from natslab.views.trust.state import Account, Fault, State
 
 SECRETS_NOTE = "A password or token is sent to the server, but an nkey's seed never is."
@@ -112,7 +112,11 @@ def format_omitted(state: State) -> str:
         len(state.branches()) - len(shown),
         len(state.rows()) - sum(len(rows) for _, rows in shown),
     )
-    parts = [pluralize(n, noun) for n, noun in ((accounts, "account"), (users, "user")) if n]
+    parts = [
+        Count(n, not state.has_forgotten).format(noun)
+        for n, noun in ((accounts, "account"), (users, "user"))
+        if n
+    ]
     return f"{' and '.join(parts)} not shown" if parts else ""
 
 
