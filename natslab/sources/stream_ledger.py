@@ -139,6 +139,14 @@ class StreamLedger:
                 self._enforce_limits(run.subject, Cause("", run.until, run.last))
         self.contents.shrink()
 
+    def would_discard(self, run: Run) -> bool:
+        """Return whether `add` would take a run out at once, because no known consumer wants it."""
+        rules = self.evidence.rules
+        if rules.retention != "interest" or not rules.has_limit:
+            return False
+        causes, _ = self.evidence.retention.list_causes(run, rules.subjects, is_interest=True)
+        return any(cause.at and cause.why == "no interest" for cause in causes)
+
     def roll_up(self, subject: str, cause: Cause) -> None:
         """Take out what the newest message replaces on a subject, or on all if that is ""."""
         self.evidence.note_rollup(subject, cause)

@@ -371,8 +371,7 @@ class StreamSource:
         """Stop tracking a stream, append its last Drops, and return it; None if it was not tracked."""
         tracked = self._streams.pop(name, None)
         if tracked is not None:
-            tracked.add_announced()  # its last messages can no longer be read
-            tracked.settle(is_final=True)
+            tracked.end()
         return tracked
 
     def _open_blocks(self, asset: AssetReport) -> BlockReader | None:

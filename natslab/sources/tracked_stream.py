@@ -87,6 +87,7 @@ class TrackedStream:
         self._newest = since  # unix seconds; the next message is no older
         self._known_at = since  # unix seconds by which the ledger's last sequence existed
         self._allowance, self._allowed_at = float(MAX_STORE_RATE), time.monotonic()
+        self._polled_at = 0.0  # unix seconds; its consumers of that time are known
         self._short_reports = 0  # reports in a row that end before the ledger does
 
     def follow(self, leader: str, blocks: BlockReader | None) -> None:
@@ -157,6 +158,8 @@ class TrackedStream:
             run = announced.run
             if run.first > ledger.last + 1 or ledger.last >= last:
                 break
+            if last == math.inf and run.until > self._polled_at and ledger.would_discard(run):
+                break  # its consumer's advisory may still be on its way, and the next poll will tell
             if run.last > ledger.last:
                 if announced.size is not None:
                     self._emit_delivered(run, announced.size)
@@ -241,7 +244,7 @@ class TrackedStream:
 
     def add_report(self, report: Report) -> None:
         """Take note of the stream's counters, and append the Stores that earlier reports imply."""
-        ledger = self.ledger
+        ledger, self._polled_at = self.ledger, report.requested
         self.read_files()
         previous = ledger.reports[-1] if ledger.reports else None
         is_short = report.last < ledger.last and previous and previous.last == report.last
@@ -387,6 +390,12 @@ class TrackedStream:
         self._emit_drops(self.ledger.settle(time.time(), grace, is_final=is_final))
         for run in self.ledger.take_confirmed():
             self._emit_store(self._tape.now(), run.last, run.count)
+
+    def end(self) -> None:
+        """Append the last events of a stream that is gone, and whose last messages can no longer be read."""
+        self._polled_at = math.inf
+        self.add_announced()
+        self.settle(is_final=True)
 
     def _emit_store(self, t: float, seq: int, count: int = 1, **fields: Any) -> None:
         """Append a Store at tape time `t` for `count` messages that end at `seq`."""

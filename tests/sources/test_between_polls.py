@@ -7,6 +7,7 @@ import pytest
 
 from natslab.loop import run
 from natslab.sources import acks
+from natslab.sources.api_responses import ResponseReports
 from natslab.sources.consumer_file import decode
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
@@ -99,6 +100,24 @@ def test_delivery_describes_a_message_whose_file_is_never_read():
             await js.delete_stream("S")
             await until(lambda: w.all(Store))
             assert [(store.seq, store.subject, store.size) for store in w.all(Store)] == [(1, "s.1", 3)]
+
+    run(go())
+
+
+def test_message_is_not_taken_for_unwanted_while_its_consumer_is_unannounced(monkeypatch):
+    async def go():
+        async with watching() as w:
+            js = (await w.hub.connect("a", w.fleet.login())).jetstream()
+            await make(js, retention="interest", storage="memory", max_msgs=2)
+            await stop_polling(w)
+            monkeypatch.setattr(ResponseReports, "add", lambda *_: None)
+            await js.add_consumer("S", durable_name="c")
+            await put(js, "s.1", "s.2", "s.3")
+            await until(lambda: w.all(Store, seq=3))
+            w.streams.catch_up()
+            await w.monitor.start()
+            await agree(w, js)
+            assert [(drop.seq, drop.count, drop.why) for drop in w.all(Drop)] == [(1, 1, "max_msgs")]
 
     run(go())
 

@@ -13,6 +13,7 @@ import pytest
 from nats.js.api import RetentionPolicy, StorageType, StoreCompression
 
 from natslab import Lab
+from natslab.clients.records import Delivered
 from natslab.loop import run
 from natslab.sources.ack_subject import Attempt
 from natslab.sources.stream_files import MESSAGE, BlockReader, decode_message
@@ -523,7 +524,8 @@ def test_a_read_for_a_delivery_knows_what_unread_messages_have_displaced(limit, 
             while (await unobserved.jetstream().stream_info(S)).state.messages:
                 await asyncio.sleep(0.01)
             await w.settle()
-            w.streams.before_delivery(Attempt(S, "c", 1, 3, 3, 0.0, 0), None)
+            delivery = Delivered(at=0.0, client="a", id="", sid=1, subject="s.a", pattern="")
+            w.streams.before_delivery(Attempt(S, "c", 1, 3, 3, 0.0, 0), delivery)
             w.streams.pause_count -= 1
             await agree(w, js)
             by_limit = [(drop.seq, drop.why, drop.by) for drop in w.all(Drop) if drop.why != "acked"]

@@ -2,6 +2,7 @@
 
 import pytest
 
+from natslab.drawing.scene import NARROW, walk
 from natslab.tape.event import Drop, Server, Snap
 from natslab.tape.ledger import records as limits
 from natslab.tape.ledger import settle
@@ -556,3 +557,47 @@ def test_ack_that_stale_reports_doubted_survives_a_purge():
     story.file(0, 2, [1])
     story.drop("purged", 1, 9)
     assert story.cells == {1: "removed", 2: "acked"}
+
+
+@pytest.mark.parametrize("seq", [3, 4])
+def test_a_reset_past_held_messages_acks_none_of_them(seq):
+    story = Story()
+    story.deliver(1, 2, 3)
+    story.wait(1)
+    story.file(seq - 1, seq - 1, dseq=0)
+    story.emit(Snap(what="reset", data={"stream": "ORDERS", "consumer": "billing", "seq": seq}))
+    assert story.statuses(1, 2) == ["", ""] and not story.totals.acked
+
+
+def test_a_reset_turns_no_unknown_outcome_into_an_ack():
+    story = Story(stream={"retention": "workqueue"})
+    story.deliver(1)
+    story.drop("", 1)
+    story.report(1, 1)
+    assert story.statuses(1) == ["settled"]
+    story.emit(Snap(what="reset", data={"stream": "ORDERS", "consumer": "billing", "seq": 2}))
+    assert story.statuses(1) != ["acked"]
+
+
+def test_nothing_is_called_acked_without_an_ack_policy():
+    story = Story(ack_policy="none")
+    story.deliver(1, 2)
+    scene = story.draw()
+    assert "acked" not in [entry.word for entry in scene.legend]
+    assert [mark.title for mark in walk(scene.marks) if " acked" in mark.title and "msg/" in mark.key] == []
+
+
+def test_hidden_pending_messages_are_not_put_below_the_ack_floor():
+    story = Story(0)
+    story.stream(20_000, first=10_001)
+    footnote = next(mark for mark in walk(story.draw().marks) if mark.key == "left-out")
+    assert story.billing.floor == 0 and "floor" not in footnote.runs[0][0]
+
+
+def test_a_purge_does_not_move_the_start_of_a_consumer():
+    story = Story(0, filter_subject="b")
+    story.store("a", "b")
+    story.drop("purged", 2)
+    story.report(2, 2, dseq=0, dfloor=0)
+    story.state.detail, story.state.width = False, NARROW
+    assert "start" not in str([mark.runs for mark in walk(story.draw().marks) if hasattr(mark, "runs")])

@@ -216,7 +216,8 @@ def _set_position(
     fresh = t - consumer.changed > LAG or not (dseq or consumer.dseq or consumer.waiting)
     if not consumer.first and dseq == 0:
         consumer.first = delivered + 1
-    elif dseq == 0 and delivered > max(consumer.delivered, consumer.floor):  # a reset has skipped forwards
+    # A reset has skipped forwards. A late report from before the first delivery would be below that one.
+    elif dseq == 0 and delivered > max(consumer.floor, (consumer.start or consumer.delivered + 1) - 1):
         consumer.first = consumer.skipped_to = delivered + 1
         consumer.cells = {n: cell for n, cell in consumer.cells.items() if cell.state in SETTLED}
         consumer.waiting, consumer.runs = 0, []
@@ -526,7 +527,7 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
     skips = seq > max(old.floor + 1, old.first)  # those messages would look acked
     ledger.consumers[old.key] = replace(
         old,
-        cells={n: cell for n, cell in old.cells.items() if n < seq and cell.state in SETTLED},
+        cells={n: cell for n, cell in old.cells.items() if n < seq and old.certain_state(cell) in SETTLED},
         first=seq if skips else min(old.first, seq),
         skipped_to=seq if skips else min(old.skipped_to, seq),
         floor=seq - 1,

@@ -22,6 +22,7 @@ from natslab.views.acks.summary import (
     format_counts,
     format_overflow,
     label_cell,
+    label_status,
     pinned_cells,
 )
 
@@ -466,7 +467,7 @@ class Lanes:
         if cell is not None and status == "flight" and cell.last is not None and cell.last.wpi and r >= 7:
             offset = 4.5 if self.is_selected(consumer, seq) else 0
             signs += draw_wpi_icon(side, x + offset, y - offset)
-        state: dict[str, object] = {"state": STATE_LABELS[status]}
+        state: dict[str, object] = {"state": label_status(consumer, status)}
         if cell is not None:
             state["state"] = label_cell(consumer, cell, self.state.now)
             state["attempt"] = format_attempt(consumer, cell.attempt)
@@ -726,7 +727,7 @@ class Lanes:
             status = find_drawn_state(self.state, consumer, middle)
             ink = {"stored": "stored", "acked": "done"}.get(status, "line")
             d = "".join(f"M{px(x + dx - 0.01)} {px(y)}H{px(x + dx + 0.01)}" for dx in (-6, 0, 6))
-            text = STATE_LABELS.get(status, "removed, or not for this consumer")
+            text = label_status(consumer, status) if status else "removed, or not for this consumer"
             title = (
                 f"{format_int(column.a)} to {format_int(column.b)} for {short_name(consumer.name)}. "
                 f"Message {format_int(middle)}: {text}."

@@ -11,6 +11,7 @@ from natslab.drawing.text import short_name
 from natslab.tape.ledger.records import Consumer
 from natslab.views.acks.plan import Plan
 from natslab.views.acks.state import State, has_only_acks_without_cells
+from natslab.views.acks.summary import label_status
 
 #: Bar segments from bottom to top: finished, failing, in flight, undelivered.
 ORDER = ("done", "line", "ink3", "dead", "retry", "flight", "stored")
@@ -19,7 +20,7 @@ _CATEGORY = {
     "nak": "retry", "expired": "retry", "flight": "flight", "stored": "stored",
 }  # fmt: skip
 LABELS = {
-    "done": "acked", "line": "removed from the stream", "ink3": "no longer pending",
+    "line": "removed from the stream", "ink3": "no longer pending",
     "dead": "terminated or at max_deliver", "retry": "awaiting redelivery", "flight": "ack pending",
     "stored": "pending",
 }  # fmt: skip
@@ -92,8 +93,9 @@ def draw_bars(state: State, plan: Plan, consumer: Consumer, top: float, height: 
                 y -= h
                 classes = f"{category} fill" + (" inferred" if category == "stored" else "")
                 pen.rect(category, column.x + 0.75, y, column.w - 1.5, h, classes)
-        summary = ", ".join(f"{format_int(count[s])} {LABELS[s]}" for s in ORDER if count[s])
+        labels = LABELS | {"done": label_status(consumer, "acked")}
+        summary = ", ".join(f"{format_int(count[s])} {labels[s]}" for s in ORDER if count[s])
         last = min(column.b, max(plan.stream.last, consumer.delivered))
         title = f"{format_int(column.a)} to {format_int(last)} for {name}: {summary}."
-        marks.append(pen.group(title, state={LABELS[s]: c for s, c in count.items() if c}))
+        marks.append(pen.group(title, state={labels[s]: c for s, c in count.items() if c}))
     return marks

@@ -90,9 +90,9 @@ def describe_omissions(plan: Plan) -> str:
     parts = []
     if plan.before:
         first = max(1, min(plan.stream.first, plan.before))
-        parts.append(
-            f"messages {format_int(first)} to {format_int(plan.before)} are below the ack floor and not shown"
-        )
+        is_done = all(plan.before <= consumer.floor for consumer in (*plan.lanes, *plan.bands))
+        place = "below the ack floor and " * is_done
+        parts.append(f"messages {format_int(first)} to {format_int(plan.before)} are {place}not shown")
     gaps = [c for c in plan.columns if c.a != c.b] if plan.how == "cells" else []
     if gaps:
         ranges = ", ".join(f"{format_int(c.a)} to {format_int(c.b)}" for c in gaps[:4])
@@ -129,9 +129,11 @@ def legend(state: State, plan: Plan) -> list[Legend]:
     # Earlier attempts are triangles too, so they need an entry even if no retry is pending.
     retry = sum(t.retry for t in totals) - spent or naks or inferred
     acked = "acked" + ", at least" * any(t.unknown for t in totals)
+    unasked = sum(compute_totals(state, c).acked for c in (*plan.lanes, *plan.bands) if c.ack == "none")
     unknown = "no longer pending" + ", at most" * any(t.unknown and not t.is_exact for t in totals)
     entries = [
-        Legend("done fill", "tick", acked, sum(t.acked for t in totals)),
+        Legend("done fill", "tick", acked, sum(t.acked for t in totals) - unasked),
+        Legend("done fill", "tick", "needed no ack", unasked),
         Legend("flight fill", "half", "ack pending", sum(t.flight for t in totals)),
         Legend("retry fill", "triangle", "nak or timeout", retry),
         Legend("dead fill", "cross", "terminated", sum(t.terminated for t in totals)),

@@ -116,6 +116,12 @@ def _describe_presence(stream: Stream, seq: int) -> str:
     return "is not" if may_be_unused else "is no longer"
 
 
+def _is_passed_over(stream: Stream, consumer: Consumer, seq: int) -> bool:
+    """Return whether only its start keeps a consumer from a message. A purge also moves its position."""
+    is_wanted = consumer.wants(stream.subjects[seq]) if seq in stream.subjects else not consumer.filters
+    return seq < consumer.first and is_wanted and stream.holds(seq)
+
+
 def _format_timer(seconds: float) -> str:
     """Return a remaining time in at most four characters, such as "1.5s" or "30m"."""
     if seconds >= 99 * 3600:
@@ -215,7 +221,9 @@ class _Canvas:
         states = []
         for seq, cell in zip(self.seqs, cells, strict=True):
             status = find_status(self.state, consumer, seq, is_abandoned(self.state, consumer, seq))
-            text = status.words.replace(" ", "\n") or "before\nits start" * (seq < consumer.first)
+            text = status.words.replace(" ", "\n") or "before\nits start" * _is_passed_over(
+                self.stream, consumer, seq
+            )
             if cell and status.words == "due again":
                 text = f"due again:\n{_CAUSES[consumer.shown(cell, self.state.now)]}"
             if status.words:

@@ -369,7 +369,7 @@ def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) 
         (totals.redelivered, "redelivered"),
         (totals.stored, "stored" if for_table else "pending"),
         (analysis.count_acked_ahead(consumer), "acked above the ack floor"),
-        (totals.acked, "needed no ack" if consumer.ack == "none" else "acked"),
+        (totals.acked, label_status(consumer, "acked")),
         (totals.terminated, "terminated"),
         (totals.removed, "removed from the stream"),
         (totals.exhausted, "reached max_deliver"),
@@ -386,11 +386,16 @@ def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) 
     return ", ".join(parts)
 
 
+def label_status(consumer: Consumer, status: str) -> str:
+    """Return a message's status in words. Without an ack policy, nobody has acked it."""
+    return "needed no ack" if status == "acked" and consumer.ack == "none" else STATE_LABELS[status]
+
+
 def label_cell(consumer: Consumer, cell: Cell, now: float) -> str:
     """Return a cell's state in words."""
     if cell.state == "nak" and consumer.last_chance(cell):
         return "nak of the last delivery"
-    return STATE_LABELS[consumer.shown(cell, now)]
+    return label_status(consumer, consumer.shown(cell, now))
 
 
 def format_attempt(consumer: Consumer, attempt: int) -> str:
