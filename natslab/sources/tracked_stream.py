@@ -209,7 +209,7 @@ class TrackedStream:
                     ledger.unconfirmed.append(run)
                 elif not is_gone:
                     self._emit_store(self._tape.now(), run.last, run.count)
-        if is_gone:
+        if is_gone and start <= last:
             ledger.vacate(start, last, time.time())
 
     def _add_plain(self, run: Run, before: float) -> bool:

@@ -14,7 +14,7 @@ import operator
 import threading
 import weakref
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -35,6 +35,7 @@ CACHED_BLOCKS = 8
 _number = operator.attrgetter("n")
 _arrival = operator.attrgetter("event.n")
 _last = operator.attrgetter("last")
+_position = operator.attrgetter("position")
 
 
 class Position(int):
@@ -49,7 +50,7 @@ class _Block(NamedTuple):
     rows: bytes  # compressed; see `_unpack`
 
 
-class _Row(NamedTuple):
+class _Row(msgspec.Struct, gc=False):
     """A position, with its event's number on the tape and the `latest` and `joined` of its Entry."""
 
     position: int
@@ -178,13 +179,14 @@ class CausalOrder:
     def find_step_end(self, position: int) -> int:
         """Return the first position from `position` on at which a frame is true, as of the last `update`."""
         index = bisect.bisect_left(self._blocks, position, key=_last)
+        following: Iterator[_Row]
         if index == len(self._blocks):
             following = map(
                 self._open_row, range(bisect.bisect(self._positions, position), len(self._sorted))
             )
         else:
             rows = _unpack(self._blocks[index].rows) if index else []
-            following = map(rows.__getitem__, range(bisect.bisect(rows, (position + 1,)), len(rows)))
+            following = iter(rows[bisect.bisect(rows, position, key=_position) :])
         for row in itertools.takewhile(lambda row: row.joined, following):
             position = row.position
         return position

@@ -36,19 +36,16 @@ class _Tail:
         if entry.number > self._numbers[entry.asset] or role in ("deletion", "restart"):
             return True
         if role == "delivery":
-            return self._has_message(entry.asset[0], event.seq)
+            return self.has_message(entry.asset[0], event.seq)
         if role == "exhaustion":
             return bool(event.seq >= self._delivered[event.stream])
         if role == "removal":
             last = max(event.seq, event.last)
-            return self._has_message(event.stream, last) or last >= self._delivered[event.stream]
-        return self.has_original_of(entry)
+            return self.has_message(event.stream, last) or last >= self._delivered[event.stream]
+        return False
 
-    def has_original_of(self, entry: Entry) -> bool:
-        """Return whether an earlier entry is a copy that may imply one of these messages."""
-        return entry.original is not None and self._has_message(*entry.original)
-
-    def _has_message(self, stream: str, up_to: int) -> bool:
+    def has_message(self, stream: str, up_to: int) -> bool:
+        """Return whether one of these entries is about a stream's message up to this sequence."""
         return up_to > self._numbers[stream, ""]
 
 
@@ -60,15 +57,18 @@ def find_unsettled(ordered: list[Entry], new: list[Entry]) -> int:
     replaced: set[str] = set()  # those of them whose deletion has been passed, so their numbers are others
     for i in reversed(range(first)):
         entry = ordered[i]
-        stream, consumer = entry.asset
-        if entry.role == "deletion" and not consumer and stream in existing:
+        role, (stream, consumer) = entry.role, entry.asset
+        if role == "deletion" and not consumer and stream in existing:
             replaced.add(stream)
-        depends_on = tail.has_original_of if stream in replaced else tail.depends_on
-        if entry.time >= tail.start or (entry.role and depends_on(entry)):
+        if (
+            entry.time >= tail.start
+            or (role and stream not in replaced and tail.depends_on(entry))
+            or (entry.original and tail.has_message(*entry.original))  # a copy implies its original
+        ):
             if tail.start == -math.inf:
                 return 0
             tail.add(ordered[i:first])
             first, existing, replaced = i, set(), set()
-        elif entry.role in ("message", "pub ack", "report") and not consumer:
+        elif role in ("message", "pub ack", "report") and not consumer:
             existing.add(stream)
     return first

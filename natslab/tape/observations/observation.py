@@ -113,10 +113,12 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
             self.seqs = [(self.seqs[0][0], later.seqs[0][1])]
         else:
             self.seqs = merge_ranges(self.seqs + later.seqs) if self.seqs and later.seqs else []
-        self.subjects, self.others = _unite(self.subjects, later.subjects), _unite(self.others, later.others)
-        payloads = self.payloads + later.payloads
-        is_few = self.count + later.count <= MAX_SAMPLES
-        self.payloads = (payloads if is_few else tuple(dict.fromkeys(payloads)))[:MAX_SAMPLES]
+        if later.subjects or later.others:
+            self.subjects = _unite(self.subjects, later.subjects)
+            self.others = _unite(self.others, later.others)
+        if payloads := self.payloads + later.payloads:
+            is_few = self.count + later.count <= MAX_SAMPLES
+            self.payloads = (payloads if is_few else tuple(dict.fromkeys(payloads)))[:MAX_SAMPLES]
         self.final = later.final if later.count > 1 else "".join(later.payloads)
         if self._is_retry:
             self.detail = _join_delays(self.detail, later.detail)

@@ -22,6 +22,7 @@ _ENDS = {
     "link fault": "link healed",
     "frozen": "back",
 }
+_END_KINDS = frozenset((*_ENDS.values(), "restored", "deleted", "gone"))
 #: The errors that say whether a stream, or a consumer, exists.
 _PROBE_ERRORS = (
     ("stream not found", "stream name already in use"),
@@ -132,8 +133,8 @@ def _rank(observation: Observation) -> float:
 
 def is_turning_point(observation: Observation) -> bool:
     """Return whether an observation changes the conditions, so that what follows is a new chapter."""
-    is_end = observation.kind in ("server back", "link healed", "back", "restored", "deleted", "gone")
-    return observation.significance in (CHANGE, FAULT) or (is_end and observation.significance > DETAIL)
+    significance = observation.significance
+    return significance in (CHANGE, FAULT) or (significance > DETAIL and observation.kind in _END_KINDS)
 
 
 def merge_similar(
@@ -145,13 +146,14 @@ def merge_similar(
     result: list[Observation] = []
     chapter: dict[object, Observation] = {}
     for observation in observations:
+        is_dividing = divides(observation)
         if merged := chapter.pop(name := key(observation), None):
-            if divides(observation) and chapter:
+            if is_dividing and chapter:
                 result += [merged]
                 merged = None
             else:
                 merged.absorb(observation)
-        if divides(observation):
+        if is_dividing:
             result += chapter.values()
             chapter = {}
         chapter[name] = merged or observation.copy()
