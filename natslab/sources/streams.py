@@ -9,7 +9,7 @@ import itertools
 import math
 import operator
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from typing import Any
 
@@ -204,6 +204,10 @@ class StreamSource:
         gone = set(report.gone)
         for key in [key for key in self._emitted if key in gone or self._was_recreated(present.get(key))]:
             self._emit_gone(key, self._tape_time(present[key].created) if key in present else math.inf)
+        consumers: defaultdict[str, dict[str, AssetReport | None]] = defaultdict(dict)
+        for key in (*self._emitted, *present):
+            if len(key) > 1:
+                consumers[key[0]][key[1]] = present.get(key)
         for key, asset in present.items():
             if len(key) > 1 and key[:1] not in self._emitted:
                 continue  # its stream was deleted while this report was made
@@ -211,9 +215,12 @@ class StreamSource:
                 continue  # it may show the previous configuration, or deliveries that were discarded
             if key in self._emitted and asset.requested < self._started_at.get(asset.leader, -math.inf):
                 continue  # after a restart, what this older report lacks would look lost
-            data = consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
-            if len(key) > 1 and not self._is_audited(asset.stream["account"]):
-                data["watched"] = False
+            if len(key) == 1:
+                data = self._update_stream(asset, consumers[key[0]])
+            else:
+                data = consumer_data(key[0], asset.info)
+                if not self._is_audited(asset.stream["account"]):
+                    data["watched"] = False
             outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
             if len(key) == 1 and self._is_disproved(tracked := self._streams[key[0]]):
                 outdated |= asset.requested > tracked.dropped_at + REPORT_LAG
@@ -248,11 +255,11 @@ class StreamSource:
         """Return whether the asset's creation time differs from the recorded one; False for None."""
         return asset is not None and self._created[asset.key] != asset.created
 
-    def _update_stream(self, asset: AssetReport, present: dict[Key, AssetReport]) -> dict[str, Any]:
+    def _update_stream(self, asset: AssetReport, consumers: dict[str, AssetReport | None]) -> dict[str, Any]:
         """Start or update tracking a stream from its report, and return the data for its Snap "stream".
 
         Follows a leader change, reconfigures the ledger, and appends the Store and Drop events that the
-        report implies. The Snap itself is not appended.
+        report implies. The Snap itself is not appended. `consumers` has None for those without a report.
         """
         name, data = asset.key[0], stream_data(asset.key[0], asset.info)
         tracked = self._streams.get(name)
@@ -265,16 +272,14 @@ class StreamSource:
         now = time.time()
         requested = min(now, self._tape.started + asset.requested)
         self._configure(tracked, data["config"], requested)
-        for key, each in present.items() if data["config"].get("retention") != "limits" else ():
-            if key[0] == name and len(key) > 1:
-                snap = Snap(what="consumer", data=each.info | {"stream": name, "name": key[1]})
-                at = min(now, self._tape.started + each.requested)
-                note_consumer(tracked.ledger, snap, max(at, unix_time(each.created)), unix_time(each.created))
+        for each in filter(None, consumers.values()) if data["config"].get("retention") != "limits" else ():
+            snap = Snap(what="consumer", data=each.info | {"stream": name, "name": each.key[1]})
+            at = min(now, self._tape.started + each.requested)
+            note_consumer(tracked.ledger, snap, max(at, unix_time(each.created)), unix_time(each.created))
         data["kept"] = "events" if tracked.blocks is None else "file"
         if "cluster" in asset.info:
             tracked.raft_group = str(asset.info["cluster"].get("raft_group", ""))
             # The leader counts those consumers that are on its own server (measured).
-            consumers = {key for key in (*self._emitted, *present) if key[0] == name and len(key) > 1}
             data["state"]["consumer_count"] = max(data["state"]["consumer_count"], len(consumers))
         if tracked.blocks is None or not (tracked.blocks.has_more or self.pause_count):
             state = data["state"]
