@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from natslab._util.jetstream_protocol import strip_domain
 from natslab._util.subjects import covers, matches, overlaps, template_pattern
+from natslab.tape.event import Hop
 from natslab.views._contract import ViewState
 
 _MAX_ARRIVALS = 100  # imports can form a cycle
@@ -65,6 +68,27 @@ def has_interest(state: ViewState, client: str, pattern: str, account: str, subj
     if not state.stream_imports:  # as in most labs; this runs for every message and member
         return matches(pattern, subject) and account == client_account(state, client)
     return any(owner == account and matches(p, subject) for owner, p in find_interest(state, client, pattern))
+
+
+def list_crossings(state: ViewState, hops: Iterable[Hop]) -> list[Hop]:
+    """Return the steps by which a traced message has entered other accounts.
+
+    A server reports no export when it forwards an imported message to a leafnode. That only shows as an
+    arrival in another account, for which the list has an "export" step too.
+    """
+    crossings, accounts, sent = [], set[str](), dict[str, str]()
+    for hop in hops:
+        account = state.account_aliases.get(hop.account, hop.account)
+        if hop.step in ("export", "import"):
+            crossings.append(hop)
+        elif hop.step == "egress":
+            sent[hop.hop] = hop.subject
+        elif (hop.step, hop.via) == ("in", "leafnode") and account and accounts and account not in accounts:
+            subject = sent.get(hop.hop, hop.subject)
+            crossings.append(replace(hop, step="export", account=account, subject=subject, to=hop.subject))
+        if account and hop.step != "egress":
+            accounts.add(account)
+    return crossings
 
 
 def _translate(subject: str, source: str, destination: str) -> str:

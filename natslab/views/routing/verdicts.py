@@ -16,7 +16,7 @@ from natslab._util.text import format_int, pluralize
 from natslab.tape.event import COPYING_CONSUMERS, Hop
 from natslab.tape.observations.misses import MAX_RACE
 from natslab.tape.subject import matches, tokens
-from natslab.views._accounts import client_account, has_interest
+from natslab.views._accounts import client_account, has_interest, list_crossings
 from natslab.views._consumers import Consumer
 from natslab.views._counts import Count
 from natslab.views.routing.state import LINKS, Burst, Message, Share, State, Subscription
@@ -352,7 +352,8 @@ class _Trace:
         self.state, self.message = state, message
         hops = message.hops
         self.routed = not message.error and not message.lost
-        self.crossed = {h.account: h.to for h in hops if h.step in ("export", "import")}
+        self.crossings = list_crossings(state, hops)
+        self.crossed = {h.account: h.to for h in self.crossings}
         self.origin = (hops[0].account if hops else "") or state.accounts.get(message.publisher, "")
         self.visited = {h.place for h in hops if h.place}
         self.began = hops[0].t if hops else message.t
@@ -404,7 +405,7 @@ class _Trace:
     def _subject_in(self, account: str) -> str:
         """Return the subject that the message had in an account."""
         if self.crossed and account == self.origin:
-            return next(h.subject for h in self.message.hops if h.step in ("export", "import"))
+            return self.crossings[0].subject
         return self.crossed.get(account) or self.message.subject
 
     def _explain_delivery(self, v: Verdict, hop: Hop) -> None:
