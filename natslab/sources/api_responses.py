@@ -81,7 +81,7 @@ class ResponseReports:
             if requested.get(key, t) > t:
                 self._unlisted.pop(key, None)
                 continue
-            is_overdue = len(key) > 1 and polled_at > t + MAX_AGE and key not in self._monitor.unreported()
+            is_overdue = len(key) > 1 and polled_at > t + MAX_AGE and not self._monitor.may_exist(key)
             if is_overdue or key[0].partition("@")[0] not in streams:
                 self.end(key, polled_at)
 

@@ -95,6 +95,7 @@ class ReportMerger:
         self._assets: dict[Key, _TrackedAsset] = {}
         self._deleted: dict[Key, tuple[str, float]] = {}  # deleted: (created, when noticed)
         self._reported: set[Key] = set()  # reported by their leaders in the latest merge
+        self.listed: set[Key] = set()  # by any server in the latest merge, even without a leader
 
     def leader(self, key: Key) -> str:
         """Return the last known leader of a stream or consumer; "" if unknown."""
@@ -124,7 +125,7 @@ class ReportMerger:
                 rows.setdefault((stream.name,), {})[server] = stream
                 for consumer in stream.consumer_detail:
                     rows.setdefault((stream.name, consumer.name), {})[server] = consumer
-        self._reported = set()
+        self._reported, self.listed = set(), set(rows)
         order = sorted(rows, key=lambda key: (key[0], len(key)))
         present = [
             report
@@ -226,6 +227,11 @@ class DomainMerger:
             for domain, merger in self._mergers.items()
             for key in merger.unreported()
         ]
+
+    def is_listed(self, key: Key) -> bool:
+        """Return whether any server listed an asset in the latest merge, even if it has no leader."""
+        merger, name = self._resolve(key)
+        return name in merger.listed
 
     def reported_name(self, domain: str, stream: str) -> str:
         """Return the name on the tape of a stream in `domain`: its own, or NAME@DOMAIN after a clash.

@@ -262,6 +262,10 @@ class Monitor:
         """Return the streams and consumers that have no leader, or whose leader missed the last poll."""
         return self._merger.unreported()
 
+    def may_exist(self, key: Key) -> bool:
+        """Return whether a server listed a stream or consumer in the last poll, or its leader missed that."""
+        return self._merger.is_listed(key) or key in self.unreported()
+
     def lacks_quorum(self, key: Key) -> bool:
         """Return whether at least half of an asset's servers are down or frozen, so it can have no leader.
 

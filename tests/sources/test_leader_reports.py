@@ -248,3 +248,12 @@ def test_streams_in_two_domains_may_share_a_name() -> None:
     }
     assert set(d.merge({"edge1": reply([])}).gone) == {("S@edge1",), ("S@edge1", "C")}
     assert places(d.merge({"edge1": reply([two])})) == {"S": "edge1", "S/C": "edge1"}
+
+
+def test_consumer_that_has_had_no_leader_yet_is_listed() -> None:
+    d = DomainMerger(lambda _: "")
+    consumer = {"name": "C", "created": T.format(3), "cluster": {"name": "C1", "raft_group": "C-R2M-x"}}
+    assert places(d.merge(everywhere("n1", consumers=[consumer]))) == {"S": "n1"}
+    assert d.is_listed(("S", "C"))
+    d.merge(everywhere("n1"))
+    assert not d.is_listed(("S", "C"))
