@@ -37,6 +37,7 @@ from natslab.clients.header_block import (
     TRACE,
     TRACE_PREFIX,
     find_refused_trace,
+    parse_marker,
     strip_trace,
 )
 from natslab.clients.headers import (
@@ -364,6 +365,7 @@ class Client(LabConnection):
                         status=status,
                         held=self.holds and reply.startswith(b"$JS.ACK."),
                         overheard=reply.startswith(b"$JS.ACK.") and self._is_observer(sub._subject),
+                        marker=() if data else parse_marker(headers),
                     )
                 )
             else:

@@ -12,6 +12,7 @@ TRACE_DISABLED = "trace disabled"  # the server's replacement value in a stored 
 MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024
 
 _REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d{1,18})"', re.IGNORECASE)
+_MARKERS = ("KV-Operation", "Nats-Marker-Reason")
 
 
 def find_refused_trace(error: str) -> int | None:
@@ -34,6 +35,15 @@ def parse_header_lines(raw: bytes) -> dict[str, str]:
         if not key or key.split() == [key]:  # a name with whitespace in it is invalid
             headers[key] = value.strip().decode("utf-8", "replace")
     return headers
+
+
+def parse_marker(block: bytes | None) -> tuple[tuple[str, str], ...]:
+    """Return the headers that make a message a marker, and those that a stream acts on; () if it is none."""
+    if not block or not any(name.encode() in block for name in _MARKERS):
+        return ()
+    headers = parse_header_lines(block)
+    names = (*_MARKERS, "Nats-TTL", "Nats-Rollup") if headers.keys() & _MARKERS else ()
+    return tuple((name, headers[name][:100]) for name in names if name in headers)
 
 
 def strip_trace(block: bytes) -> tuple[bytes, str]:

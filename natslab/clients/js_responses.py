@@ -10,6 +10,7 @@ from typing import Any
 
 from natslab._util.files import load_json
 from natslab.clients import records
+from natslab.clients.header_block import parse_header_lines, parse_marker
 
 MAX_REQUESTS = 256  # whose responses can still be recognised
 MAX_REPEATS = 8  # failures in a row that are all reported; then only the 16th, the 32nd, and so on
@@ -127,11 +128,19 @@ def _parse_empty_fetch(request: bytes, headers: bytes) -> dict[str, Any]:
 
 
 def _parse_read(subject: str | None, request: bytes, headers: bytes, body: bytes) -> dict[str, Any]:
-    """Return the subject, revision (0: none) and any error of a read of a key's newest value; else {}."""
+    """Return the subject, revision (0: none) and any error of a read of a key's newest value; else {}.
+
+    Of a marker, a direct get also gives the headers, and the time at which it was `stored`.
+    """
     if not (subject := subject or _load_object(request).get("last_by_subj")):
         return {}
     if revision := _REVISION.search(headers or body):
-        return {"subject": str(subject), "revision": int(revision[1])}
+        read: dict[str, Any] = {"subject": str(subject), "revision": int(revision[1])}
+        if (marker := parse_marker(headers)) and (lines := parse_header_lines(headers)).get(
+            "Nats-Subject"
+        ) == subject:
+            read |= {"marker": dict(marker), "stored": lines.get("Nats-Time-Stamp", "")}
+        return read
     error = parse_read_error(headers, body)
     return {"subject": str(subject), "revision": 0} | ({"error": error} if error else {})
 

@@ -79,6 +79,7 @@ class Delivered(BaseReport, frozen=True, kw_only=True, gc=False):
     status: str = ""
     held: bool = False  # a consumer delivery that the client holds until the user acknowledges it
     overheard: bool = False  # a consumer delivery that was meant for another client
+    marker: tuple[tuple[str, str], ...] = ()  # its headers, if it marks a deletion or an expiry
 
 
 class Stored(BaseReport, frozen=True, kw_only=True, gc=False):

@@ -107,12 +107,14 @@ class StreamSource:
         Does nothing for an untracked stream.
         """
         tracked = self._streams.get(attempt.stream)
-        if tracked is not None and attempt.seq <= tracked.ledger.last:
+        if tracked is not None and attempt.seq <= tracked.ledger.last and not delivery.marker:
             return
         self._read_tape()  # it may tell of the stream, and only their PubAcks tell of messages that are gone
         if tracked := self._streams.get(attempt.stream):
             tracked.read_files()
-            tracked.add_delivered(attempt.seq, attempt.at, delivery.subject, delivery.size)
+            tracked.add_delivered(
+                attempt.seq, attempt.at, delivery.subject, delivery.size, dict(delivery.marker)
+            )
 
     def note_term(self, term: Ack) -> None:
         """Record the advisory of a term as evidence. The tape lacks those of a fast consumer."""
@@ -454,6 +456,10 @@ class StreamSource:
                     self._on_unlisted_stream(event)
             elif isinstance(event, Server) and event.state == "starting":
                 self._on_server_start(event)
+            elif isinstance(event, Snap) and event.what == "kv read" and "marker" in event.data:
+                self._apply_events(events)
+                events = []
+                self._on_marker_read(event.data)
             events.append(event)
         self._apply_events(events)
         if len(self._publishes) > 2 * MAX_PUBLISHES:
@@ -469,6 +475,12 @@ class StreamSource:
             tracked = self._track_stream(name, response.data["config"], response.t, state["last_seq"], "")
             tracked.leader = response.place
             self._apply_early(response.t)
+
+    def _on_marker_read(self, read: dict[str, Any]) -> None:
+        """Describe a revision from the headers of a get, if the stream's files do not show it."""
+        tracked, at = self._streams.get(read["stream"]), unix_time(read["stored"])
+        if tracked and at >= tracked.since:
+            tracked.add_delivered(read["revision"], at, read["subject"], 0, read["marker"])
 
     def _on_server_start(self, event: Server) -> None:
         """Record when a server starts, and read its streams' last blocks again: their ends may be lost."""

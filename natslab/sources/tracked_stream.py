@@ -127,22 +127,31 @@ class TrackedStream:
             return subject, 0
         return subject, count_bytes(self.config, subject, publish.headers, publish.size)
 
-    def add_delivered(self, seq: int, at: float, subject: str, size: int) -> None:
-        """See that a message which was stored at unix time `at` gets a Store, unless the tape has one."""
+    def add_delivered(self, seq: int, at: float, subject: str, size: int, marker: _Headers) -> None:
+        """See that a message which was stored at unix time `at` gets a Store, unless the tape has one.
+
+        `marker` has the headers of a marker, which gets another Store if it has only been counted so far.
+        """
+        run = Run(seq, seq, at, at, subject, was_kept=True)
+        if marker:
+            run = _describe(seq, at, at, subject, 0, marker, was_kept=True)
+            if any(each.ttl is None for each in self.ledger.contents.list_within(seq, seq)):
+                self.ledger.contents.update(seq, seq, ttl=run.ttl, is_marker=run.is_marker)
+                self._emit_delivered(run, size, marker)
         index = bisect_left(self._announced, seq + 1, key=_first)
         if seq > self.ledger.last and not (index and seq <= self._announced[index - 1].run.last):
-            run = Run(seq, seq, at, at, subject, was_kept=True)
             if not self._awaits_files:
-                self._emit_delivered(run, size)
-            self._announce(_Announced(run, {}, size if self._awaits_files else None))
+                self._emit_delivered(run, size, marker)
+            self._announce(_Announced(run, marker, size if self._awaits_files else None))
 
     @property
     def _awaits_files(self) -> bool:
         """Whether its files are read, or may be once a poll has listed it."""
         return self.blocks is not None or (not self.created and self.config.get("storage") == "file")
 
-    def _emit_delivered(self, run: Run, size: int) -> None:
-        self._emit_store(max(0.0, run.since - self._tape.started), run.last, subject=run.subject, size=size)
+    def _emit_delivered(self, run: Run, size: int, headers: _Headers) -> None:
+        t = max(0.0, run.since - self._tape.started)
+        self._emit_store(t, run.last, subject=run.subject, size=size, headers=list(headers.items()))
 
     def _announce(self, announced: _Announced) -> None:
         """Keep messages until it is their turn. That is at once, unless files or earlier ones are awaited."""
@@ -162,7 +171,7 @@ class TrackedStream:
                 break  # its consumer's advisory may still be on its way, and the next poll will tell
             if run.last > ledger.last:
                 if announced.size is not None:
-                    self._emit_delivered(run, announced.size)
+                    self._emit_delivered(run, announced.size, announced.headers)
                 run = run.cut(ledger.last + 1, int(min(run.last, last)))
                 is_split = run.subject and ledger.evidence.rules.max_msgs_per_subject and run.count > 1
                 self._bulk_end = run.last if run.count > 1 else self._bulk_end

@@ -345,10 +345,11 @@ class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
     ----------
     why: the reason; "" if unknown. For a stream one of: max_age, max_msgs, max_bytes, max_msgs_per_subject,
         ttl, rollup, acked, terminated, no interest, consumer deleted (the last consumer that still needed
-        it), deleted, purged, marker, new max_msgs, new max_bytes, new max_msgs_per_subject (a limit that was
-        lowered), lost (in a crash; later messages reuse their sequences), filter changed (so that no consumer
-        needed it), skipped (there never was a message: a mirror's gap, or what a purge past the end jumps
-        over), absent (it is unknown whether there ever was one).
+        it), deleted, purged, marker (one that has expired), new max_msgs, new max_bytes,
+        new max_msgs_per_subject (a limit that was lowered), lost (in a crash; later messages reuse their
+        sequences), filter changed (so that no consumer needed it), skipped (there never was a message: a
+        mirror's gap, or what a purge past the end jumps over), absent (it is unknown whether there ever was
+        one).
     id: the message's id, if known.
     client: the label of the client concerned, or "".
     stream: the stream that they left, or "".

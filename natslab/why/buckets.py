@@ -16,7 +16,8 @@ def find_all(bucket: StreamFates) -> Iterator[Finding]:
     """Yield, for one key each: a lost or restarted TTL, a replaced revision, and a delete marker."""
     keys: dict[str, list[Store]] = {}
     for event in bucket.stored.values():
-        keys.setdefault(event.subject, []).append(event)
+        if event.subject:
+            keys.setdefault(event.subject, []).append(event)
     found: dict[str, Finding] = {}
     for subject, writes in keys.items():
         for old, new in itertools.pairwise(writes):

@@ -160,7 +160,10 @@ class History:
                 cell = record.cells.get(entry.seq)
                 self.deliveries.append((event, record, cell, cell.find(event.attempt) if cell else None))
         if isinstance(event, Store) and event.seq and not event.duplicate:
-            self.stored.setdefault(event.stream, {}).setdefault(event.seq, event)
+            stored = self.stored.setdefault(event.stream, {})
+            first = stored.setdefault(event.seq, event)
+            if event.headers and first.count == 1 and not first.subject:
+                stored[event.seq] = event  # a reader has shown what was only counted
         elif isinstance(event, Snap) and event.what in ("stream", "consumer") and "config" in event.data:
             name, stream = str(event.data.get("name")), event.data.get("stream")
             known = self.configs.setdefault((str(stream), name) if stream else (name, ""), [])

@@ -138,6 +138,32 @@ def test_messages_evicted_by_limits_name_the_limit(storage: StorageType) -> None
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("reader", ["watch", "get"])
+def test_reader_identifies_a_marker_in_memory(reader: str) -> None:
+    async def go() -> None:
+        async with watching() as w:
+            js = (await w.connect("a")).jetstream()
+            await js.create_key_value(bucket="B", storage=StorageType.MEMORY, direct=True)
+            config = (await raw(js, "STREAM.INFO.KV_B"))["config"]
+            config |= {"allow_msg_ttl": True, "subject_delete_marker_ttl": 3600 * 10**9}
+            await raw(js, "STREAM.UPDATE.KV_B", **config)
+            await js.publish("$KV.B.k", b"v", headers={"Nats-TTL": "1s"})
+            await until(lambda: w.all(Store, stream="KV_B", seq=2))
+            for _ in range(2):
+                if reader == "get":
+                    message = await js.get_last_msg("KV_B", "$KV.B.k", direct=True)
+                else:
+                    message = await (await js.subscribe("$KV.B.k")).next_msg(TIMEOUT)
+            await until(lambda: w.all(Store, stream="KV_B", seq=2)[1:])
+            assert await w.jetstream()
+            _, marker = w.all(Store, stream="KV_B", seq=2)
+            assert marker.subject == "$KV.B.k" and len(marker.headers) == 3
+            assert dict(marker.headers).items() <= message.headers.items()
+
+    run(go())
+
+
+@pytest.mark.slow
 @BOTH
 def test_removal_by_age_ttl_marker_and_rollup(storage: StorageType) -> None:
     async def go() -> None:

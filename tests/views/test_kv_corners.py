@@ -8,6 +8,7 @@ import pytest
 from natslab.tape.event import LOST, Conn, Drop, Snap, Store, Sub
 from natslab.views import kv
 from natslab.views.kv.state import MAX_REMOVED, effective_ttl
+from natslab.views.kv.summary import format_keys
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 from tests.views.summaries import summary
@@ -163,3 +164,20 @@ def test_keys_outside_the_filter_make_the_count_a_lower_bound():
     assert story.bucket.count_keys() == (1, True)
     story.write("b")
     assert story.bucket.count_keys() == (1, False)
+
+
+def test_only_a_key_with_a_value_is_counted():
+    story = Story()
+    story.write("a")
+    story.write("b", b"", client="", Nats_Marker_Reason="MaxAge")
+    assert format_keys(story.bucket) == "1 key"
+    story.seq += 1
+    story.snap(num_subjects=2)
+    assert format_keys(story.bucket) == "up to 2 keys"
+
+
+def test_marker_expires_with_the_shorter_ttl_of_its_bucket():
+    story = Story(ttl=7, marker=3600)
+    story.write("a", b"", client="", Nats_Marker_Reason="MaxAge", Nats_TTL="1h")
+    story.tell(Drop(stream="KV_CFG", seq=1, why="marker"))
+    assert mentions(kv.describe(story.state)[0], "7 s")

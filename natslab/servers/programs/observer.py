@@ -16,6 +16,7 @@ from natslab.clients.header_block import (
     TRACE,
     TRACE_PREFIX,
     parse_header_lines,
+    parse_marker,
     strip_trace,
 )
 from natslab.clients.js_responses import ResponseReporter, parse_read_error
@@ -297,7 +298,8 @@ class Observer:
         fields: dict[str, Any] = {"sid": sid, "pattern": subscription.subject, "queue": subscription.queue}
         if self._received.should_report(time.time()) or message_id:
             fields |= {"subject": subject, "reply": text(frame.reply), "size": size, "status": frame.status}
-            self._send(records.Delivered(**self._common(), **fields, id=message_id))
+            marker = () if size else parse_marker(frame.headers)
+            self._send(records.Delivered(**self._common(), **fields, id=message_id, marker=marker))
             return
         self._received.add(sid, subject, size, **fields)
         subscription.tallied += 1

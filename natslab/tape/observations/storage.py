@@ -33,6 +33,7 @@ _EXPECTED = ("Nats-Expected-Last-Subject-Sequence", "Nats-Expected-Last-Sequence
 #: The headers that change what a stream does with a message.
 _INSTRUCTIONS = ("Nats-TTL", "Nats-Rollup", "Nats-Incr")
 _ID_FIELD = re.compile(rb'(?:["_]id|Id|ID)" ?:')
+_MARKERS = ("KV-Operation", "Nats-Marker-Reason")
 _REMOVALS = {"DEL": "a delete", "PURGE": "a purge"}
 _OF_BUCKET = {"max_msgs_per_subject": "history", "max_age": "bucket ttl"}
 
@@ -55,6 +56,8 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
         observation.kind, observation.reason = "duplicate", "same id"
         observation.payloads = (headers.get("Nats-Msg-Id", "")[:100],)
         observation.evidence = format_setting(stream.config, "duplicate_window") * stream.exists
+    elif _is_new_marker(stream, event, headers):
+        _classify(stream, observation, headers, event.t)
     elif event.seq <= stream.last or stream.is_restoring:  # several sources report each message
         if not event.client:
             return
@@ -79,7 +82,7 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
         if event.client:
             stream.writer = event.client if stream.writer in ("", event.client) else None
     if event.seq and event.subject.startswith("$KV."):
-        if headers.keys() & {"KV-Operation", "Nats-Marker-Reason"}:  # only a later report may have them
+        if headers.keys() & _MARKERS:  # only a later report may have them
             remember(stream.markers, event.subject, max(event.seq, stream.markers.get(event.subject, 0)))
         earlier = stream.revisions.get(event.subject, [])[-MAX_REVISIONS:]
         # A message is stamped before it is committed, so only a PubAck proves at once that it can be read.
@@ -94,6 +97,13 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
         if is_behind and not headers and event.client != "you":
             names = event.stream, "", credit(event.client)
             yield Observation("overwritten", *names, subjects=(event.subject,), reason="blind write")
+
+
+def _is_new_marker(stream: Stream, event: Store, headers: dict[str, str]) -> bool:
+    """Return whether a reader has identified a revision as a marker, after it had only been counted."""
+    is_marker = bool(headers.keys() & _MARKERS) and event.subject.startswith("$KV.") and not event.client
+    is_seen = any(seq >= event.seq for seq, _ in stream.revisions.get(event.subject, ()))
+    return is_marker and event.seq <= stream.last and not is_seen and not stream.is_restoring
 
 
 def _detect_repeat(context: Context, event: Store, headers: dict[str, str], observation: Observation) -> None:
@@ -209,7 +219,8 @@ def _classify(stream: Stream, observation: Observation, headers: dict[str, str],
     elif operation := headers.get("KV-Operation"):
         observation.kind, observation.detail = "key removed", "purged" if operation == "PURGE" else "deleted"
         observation.reason, observation.evidence = "stated", "That revision is a marker without a value"
-    elif observation.stream.startswith("KV_"):
+    elif observation.stream.startswith("KV_") and (observation.actors or any(observation.subjects)):
+        # A revision that was only counted may be a deletion, or a marker of the server.
         observation.kind, observation.detail = "written", "conditionally" * (_EXPECTED[0] in headers)
     if not headers or observation.kind not in ("stored", "written"):
         return

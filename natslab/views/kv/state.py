@@ -180,6 +180,7 @@ def effective_ttl(bucket: Bucket, entry: Entry) -> float:
     The server raises a message TTL that is shorter than the bucket's marker TTL (measured with 2.15.1).
     """
     message_ttl = max(entry.ttl, bucket.marker) if entry.ttl and entry.op == "put" else entry.ttl
+    message_ttl = message_ttl or bucket.marker * (entry.op == "marker")
     if message_ttl and bucket.ttl:
         return min(message_ttl, bucket.ttl)
     return message_ttl or bucket.ttl

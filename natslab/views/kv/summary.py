@@ -11,7 +11,7 @@ from natslab.drawing.text import first_short, join_note, sanitize_text, short_na
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._counts import Count
 from natslab.views.kv.plan import Plan, latest_attempt, plan_bucket, split_buckets, visible_watchers
-from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try, Watcher
+from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try, Watcher, effective_ttl
 
 OPS = {"put": "put", "del": "delete", "purge": "purge", "marker": "marker"}
 REMOVAL_TEXTS = {
@@ -58,9 +58,13 @@ def format_latest(bucket: Bucket, key: Key) -> str:
 
 
 def format_keys(bucket: Bucket) -> str:
-    """Return the number of a bucket's keys, such as "3 keys"."""
-    count = bucket.count_keys()
-    return count.format("key") if count.n or count.is_exact else "? keys"
+    """Return the number of a bucket's keys that have a value, such as "3 keys" or "up to 3 keys"."""
+    total, current = bucket.count_keys(), [key for key in bucket.keys.values() if bucket.is_current(key)]
+    values, stored = sum(key.value is not None for key in current), sum(bool(key.kept) for key in current)
+    if not total.is_exact:
+        return Count(values, False).format("key") if values else "? keys"
+    others = max(0, total.n - stored)  # the latest revision of any of them may be a marker
+    return "up to " * bool(others) + pluralize(values + others, "key")
 
 
 def describe_other_keys(bucket: Bucket, plan: Plan) -> tuple[str, str]:
@@ -114,15 +118,15 @@ def _headline(bucket: Bucket) -> str:
     """Return the headline for a bucket: its deletion, a refused write, or its last changed key."""
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
-        keys = bucket.count_keys()
-        return f"{name} was deleted{f', along with {format_keys(bucket)}' * bool(keys.n)}."
+        keys = format_keys(bucket)
+        return f"{name} was deleted{f', along with {keys}' * (keys not in ('0 keys', '? keys'))}."
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)
     if attempt is not None and not attempt.ok and _is_latest(attempt, key):
         return _describe_refusal(attempt)
     if key is None or not key.entries or not bucket.is_current(key):
         if bucket.unseen_to:
-            size = format_keys(bucket) if bucket.count_keys().n else pluralize(bucket.messages, "revision")
+            size = format_keys(bucket).replace("? keys", pluralize(bucket.messages, "revision"))
             return f"{name} has {size}. natslab has not seen its latest changes individually."
         return f"Bucket {name} has {format_keys(bucket) if bucket.messages else 'no keys'}."
     entry = key.entries[-1]
@@ -164,12 +168,10 @@ def _describe_expiry(bucket: Bucket, entry: Entry, key_name: str) -> str:
     """Return the headline for a key whose newest revision (a value, delete, purge or marker) expired."""
     name = short_name(bucket.name)
     if entry.op == "marker":
-        stayed = (
-            f", and its marker (revision {entry.rev}) expired after "
-            f"{format_duration(entry.ttl or bucket.marker)}"
-        )
+        ttl = effective_ttl(bucket, entry)
+        stayed = f", and its marker (revision {entry.rev}) expired after {format_duration(ttl)}"
         return first_short(
-            f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
+            f"Key {key_name} expired{stayed if ttl else ''}.",
             f"Key {key_name} expired, and so did its marker.",
         )
     if entry.op in ("del", "purge"):

@@ -100,7 +100,7 @@ CAUSES = {
     "new limit": "{They} exceeded the new {evidence}.",
     "ttl": "The per-message TTL ran out.",
     "rollup": "A rollup replaced {it}.",
-    "marker": "A marker replaced {it}.",
+    "marker": "A marker expires too, at its own TTL or at max_age, whichever comes first.",
     "workqueue": "A work queue removes what is {evidence}.",
     "consumed by copy": "A mirror or source acks what it copies, and a work queue removes what is acked.",
     "interest": "Every interested consumer had finished with {it}.",
