@@ -16,13 +16,13 @@ from natslab.tape.observations.observation import clip
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.tape import Tape
 from natslab.why import pulls, settings
-from natslab.why.hindsight import find_in_hindsight
+from natslab.why.hindsight import find_in_hindsight, find_waits
 from natslab.why.history import BUCKETS, INBOXES, Finding, History
 from natslab.why.libraries import Library, describe_options, list_libraries
 from natslab.why.misses import explain_miss
 from natslab.why.output import add_reports
 from natslab.why.remedies import REMEDIES, Remedy, build_remedy
-from natslab.why.repeats import explain_repeat
+from natslab.why.repeats import explain_repeat, unite_repeats
 from natslab.why.verdicts import Verdicts
 
 MAX_MISSES = 200  # the latest messages without a receiver that are examined singly
@@ -161,7 +161,11 @@ def _follow(history: History, message: Pub | None, stream: str, seq: int) -> lis
 
     observed = [each for each in history.observations if each.n in positions or is_stored_as(each)]
     later = [f for f in find_in_hindsight(history) if is_stored_as(f) or (message and message.id in f.ids)]
-    findings = [*_explain_observations(history, observed, is_whole=True), *later]
+    findings = [
+        *_explain_observations(history, observed, is_whole=True),
+        *later,
+        *find_waits(history, stream, seq),
+    ]
     return sorted(map(Verdicts(history).judge, findings), key=lambda each: each.n)
 
 
@@ -232,7 +236,7 @@ def _explain_observations(history: History, observed: list[Observation], *, is_w
 
     chosen = [each for each in observed if is_whole or (_find_topic(each) and not is_beside_the_point(each))]
     findings = []
-    for each in chosen if is_whole else merge_similar(chosen, key=identify):
+    for each in chosen if is_whole else unite_repeats(merge_similar(chosen, key=identify)):
         topic, cause = causes.get(each.first) or (_find_topic(each), each.cause)
         lowest = NOTABLE if topic else ROUTINE
         finding = _convert(each, topic, max(each.significance, lowest), cause)
@@ -309,7 +313,10 @@ def _covers(ranges: list[tuple[int, int]] | tuple[tuple[int, int], ...], seq: in
 
 
 def _concerns(history: History, name: str, finding: Finding) -> bool:
-    """Return whether a finding is about the stream, consumer, client or subject `name`; always for ""."""
+    """Return whether a finding is about the stream, consumer, client, subject or Nats-Msg-Id `name`.
+
+    That is always so for "".
+    """
     if name in ("", finding.stream, finding.consumer):
         return True
     if any(history.find_names(client, finding.n).is_called(name) for client in finding.clients):
@@ -318,7 +325,8 @@ def _concerns(history: History, name: str, finding: Finding) -> bool:
         return True
     stored = history.stored.get(finding.stream, {})
     seqs = (seq for first, last in finding.seqs for seq in range(first, min(last, first + 100) + 1))
-    return any(overlaps(name, stored[seq].subject) for seq in seqs if seq in stored and stored[seq].subject)
+    messages = (stored[seq] for seq in seqs if seq in stored and stored[seq].subject)
+    return any(overlaps(name, each.subject) or ("Nats-Msg-Id", name) in each.headers for each in messages)
 
 
 def _check_name(history: History, name: str, *, is_known: bool) -> None:

@@ -11,7 +11,7 @@ from natslab._util.text import join_names, pluralize
 from natslab.tape.event import Ack, Store
 from natslab.tape.observations.deliveries import format_ack_wait
 from natslab.tape.observations.misses import describe_near_miss
-from natslab.tape.observations.observation import clip, is_user
+from natslab.tape.observations.observation import clip, format_seqs, is_user
 from natslab.tape.observations.settings import format_setting
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
 from natslab.why.core import format_shares
@@ -44,6 +44,7 @@ class ConsumerFates:
         self._unacked = (
             self._record.pending if self._is_complete else stream.ledger.count_unacked(self._record)
         )
+        self._is_full = 0 < self._record.limit <= self._unacked
 
     def find_all(self) -> Iterator[Finding]:
         """Yield the findings, if the consumer or a message for it is new."""
@@ -185,7 +186,7 @@ class ConsumerFates:
                 yield self._describe("ack none", sentence, cause, NOTABLE, (e.seq for e in self._new))
 
     def _find_undelivered(self) -> Iterator[Finding]:
-        record, target = self._record, self._config.get("deliver_subject", "")
+        target = self._config.get("deliver_subject", "")
         sharing = [
             name for name, c in self._stream.consumers.items() if c.config.get("deliver_subject") == target
         ]
@@ -193,17 +194,28 @@ class ConsumerFates:
             sentence = f"Consumers {join_names(map(clip, sharing[:4]))} have the same deliver subject."
             cause = f"A subscription to {clip(target, 60)} gets the deliveries of all of them."
             yield self._describe("deliver subject", sentence, cause, SURPRISE, (e.seq for e in self._new))
+        if not (self._is_full and self._consumer.is_limited):  # that has its own observation
+            yield from self._explain_backlog()
+
+    def find_wait(self, seq: int) -> Iterator[Finding]:
+        """Yield why it has not delivered a stored message yet, if that is part of its backlog."""
+        record, subject = self._record, self._stream.kept.get(seq)
+        is_ahead = seq > record.delivered and seq >= record.first and not record.newest
+        if subject and is_ahead and record.wants(subject):
+            yield from self._explain_backlog(format_seqs([(seq, seq)]))
+
+    def _explain_backlog(self, messages: str = "") -> Iterator[Finding]:
+        """Yield why it does not deliver these `messages`, or by default all that are pending."""
+        record, target = self._record, self._config.get("deliver_subject", "")
         is_over = target and "durable_name" not in self._config and self._deliveries  # it will expire
-        pending = self._stream.ledger.count_undelivered(record)
-        is_full = 0 < record.limit <= self._unacked
-        if not pending or is_over or (is_full and self._consumer.is_limited):  # that has its own observation
+        if is_over or not (pending := self._stream.ledger.count_undelivered(record)):
             return
-        sentence = f"{self._label} has yet to deliver {pluralize(pending, 'message')}."
+        sentence = f"{self._label} has yet to deliver {messages or pluralize(pending, 'message')}."
         subs = [s.opened for s in self._history.subscriptions if target and matches(s.opened.subject, target)]
         group = self._config.get("deliver_group", "")
         if record.paused:
             yield self._describe("paused", sentence, "It is paused.", NOTABLE)
-        elif is_full:
+        elif self._is_full:
             cause = f"It has reached its max_ack_pending of {record.limit}."
             yield self._describe("max_ack_pending", sentence, cause, NOTABLE)
         elif subs and not any(sub.queue == group and sub.subject == target for sub in subs):

@@ -18,6 +18,8 @@ def list_outcomes(stream: StreamFates) -> list[Outcome]:
     for event, consumer, cell, attempt in stream.history.deliveries:
         if event.stream == stream.name and event.n > stream.history.since:
             end, client = _explain(stream.ledger, consumer, cell, attempt), (attempt or event).client
+            if end[0] == UNEXPLAINED and cell and event.attempt < cell.attempt:
+                end = "redelivered", ""  # the last attempt accounts for the message
             outcomes.append(Outcome("delivery", *end, event.n, client, consumer.name, stream.name, event.seq))
     return outcomes
 

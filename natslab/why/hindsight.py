@@ -9,6 +9,14 @@ from natslab.why import buckets, core, replicas, settings, work
 from natslab.why.accounting import Accounting
 from natslab.why.consumers import ConsumerFates
 from natslab.why.history import BUCKETS, Finding, History
+from natslab.why.streams import list_used
+
+
+def find_waits(history: History, name: str, seq: int) -> Iterator[Finding]:
+    """Yield, for each consumer of the stream `name` that has yet to deliver message `seq`, the reason."""
+    for stream in list_used(history):
+        for consumer in stream.consumers if stream.name == name and not name.startswith(BUCKETS) else ():
+            yield from (replace(f, consumer=consumer) for f in ConsumerFates(stream, consumer).find_wait(seq))
 
 
 def find_in_hindsight(history: History) -> Iterator[Finding]:

@@ -14,6 +14,26 @@ from natslab.why.remedies import REMEDIES
 _GO_DELETES = "In nats.go, Unsubscribe and Drain delete a consumer that js.Subscribe has created."
 
 
+def unite_repeats(merged: list[Observation]) -> list[Observation]:
+    """Return merged observations in which the repeats of the same messages agree on their deliveries.
+
+    Those that add no cause to the others are left out. Changes the given observations.
+    """
+    groups: dict[object, list[Observation]] = {}
+    for each in merged:
+        if each.kind in ("redelivered", "acked again") and each.seqs:
+            groups.setdefault((each.stream, each.consumer, *each.seqs), []).append(each)
+    omitted = set()
+    for group in groups.values():
+        attempt = max(each.attempt for each in group)
+        for each in group:
+            each.attempt = each.attempt and attempt
+            reasons = {other.reason for other in group if other.kind == each.kind}
+            if (not each.reason and any(reasons)) or (each.reason == "ack too late" and "expired" in reasons):
+                omitted.add(id(each))
+    return [each for each in merged if id(each) not in omitted]
+
+
 def explain_repeat(history: History, observation: Observation, finding: Finding) -> Finding:
     """Return the finding for an observation, with a further cause if it is a repeat that has one."""
     if observation.reason in ("new consumer", "void ack"):

@@ -105,7 +105,9 @@ def _explain_redelivery(
         return _explain_nak(record, previous, current.t)
     if cell.acked_attempt and (previous.end == "acked" or cell.acked_attempt == previous.n):
         is_late = previous.timed_out_at or any(each.is_overdue for each in cell.attempts[:-2])
-        return ("ack too late", format_ack_wait(consumer)) if is_late else ("ack lost", "")
+        if is_late:
+            return "ack too late", format_ack_wait(consumer)
+        return "" if current.inferred else "ack lost", ""  # an inferred delivery may predate that ack
     if record.is_fast or not previous.is_overdue:
         return "", ""
     if fate:
