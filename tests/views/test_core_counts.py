@@ -195,7 +195,7 @@ def test_group_keeps_the_messages_of_evicted_members():
         run.add(
             Recv(id=name, client=name, sid=1, subject="jobs", queue="q"), Conn(client=name, state="closed")
         )
-    assert run.rows[0][1:3] == [f"{total} members", str(total)]
+    assert run.rows[0][1:3] == [f"0 members now, {total} in all", str(total)]
 
 
 def ask(n, timeout=5.0):

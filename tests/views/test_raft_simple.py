@@ -133,3 +133,10 @@ def test_the_detailed_level_of_three_replicas_fits_the_pane_throughout_a_partiti
     assert {"quorum", "log/n1", "log/n2", "log/n3", f"line/{state.group('ORDERS').story[-1].id}"} <= set(
         keys(scene)
     )
+
+
+def test_count_of_a_server_that_is_down_is_not_given_as_current():
+    rig = report(Rig().healthy(), 5)
+    rig.server("n2", "down", "killed")
+    marks = keyed(draw(rig.state))
+    assert ["last known" in marks[f"messages/n{i}"].title for i in (1, 2, 3)] == [False, True, False]

@@ -381,9 +381,10 @@ def table(state: State) -> Table:
 
     groups, other_groups = split_groups(state)
     for group in groups:
-        name, k = group.name, len(_notable_lanes(group)) + group.evicted
+        name, ever = group.name, len(_notable_lanes(group)) + group.evicted
         lost = format_int(group.losses) if group.losses else ""
-        members = f"{k} member{'' if k == 1 else 's'}"
+        members = pluralize(len(group.alive), "member")
+        members += f" now, {format_int(ever)} in all" * (ever > len(group.alive))
         add_row(
             f"hull/{name}", name, members, format_int(group.total), lost, "", describe_fairness(state, group)
         )

@@ -329,7 +329,7 @@ def describe_server(state: State, group: Group, member: Member, status: str) -> 
     """Return a member's tooltip: its role, term, log, vote and how many members it reaches."""
     name = member.name
     if status not in ("up", "lame duck"):
-        log_end = f" Its log ends at index {format_int(member.log.last)}." if member.log.last else ""
+        log_end = f" Its last known index is {format_int(member.log.last)}." if member.log.last else ""
         return f"{name} is {status}.{log_end}"
     reachable = reachable_peers(state, group, name)
     activity = {

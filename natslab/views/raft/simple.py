@@ -154,6 +154,8 @@ def _draw_messages(state: State, group: Group, name: str, x: float, y: float) ->
     stored, uncommitted = find_stored(state, group, name), count_uncommitted(group, name)
     cells = [("new", f"+{format_int(uncommitted)}", "flight")] if uncommitted else []
     caption = f"{pluralize(stored.messages, 'message')} stored" if stored else "not reported yet"
+    if stored and not is_up(state, name):  # it may have stored more since its last report
+        caption = f"last known: {pluralize(stored.messages, 'message')}"
     if uncommitted:
         caption = f"{format_int(uncommitted)} more, not committed"
 

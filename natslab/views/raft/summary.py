@@ -505,7 +505,7 @@ def table(state: State) -> Table:
                 "",
                 "",
                 "",
-                f"{group.quorum} of {total}",
+                f"needs {group.quorum} of {total}",
             ]
         )
         keys.append("quorum" if total > 1 else "group/title")
