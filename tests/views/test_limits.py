@@ -31,11 +31,13 @@ from natslab.views.accounts.fold import MAX_STOPS, MAX_TRACES
 from natslab.views.alerts.state import MAX_EPISODES, MAX_FAULTS
 from natslab.views.events.state import MAX_ITEMS, MERGE_DEPTH
 from natslab.views.latency.state import MAX_RUNS
+from natslab.views.objects.state import MAX_ROWS
 from natslab.views.overview.state import MAX_LISTED
 from natslab.views.routing.verdicts import select_shown
 from natslab.views.servers.state import MAX_SERVERS
 from natslab.views.services.fold import MAX_ENDED
 from natslab.views.slow.fold import MAX_LANES, MAX_SAMPLES
+from natslab.views.topology.visible import build_topology
 from natslab.views.trust.state import MAX_ACCOUNTS, MAX_LOGINS, MAX_USERS, Account, Trust, User
 from tests.kit.wording import mentions
 from tests.views.replay import Replay
@@ -43,6 +45,7 @@ from tests.views.test_alerts import evaluate
 from tests.views.test_journey_events import Journey
 from tests.views.test_measurement_events import timed_run
 from tests.views.test_mirrors import Story, mirrored
+from tests.views.test_objects_events import Story as Store
 from tests.views.test_services_events import request, serve
 
 
@@ -171,6 +174,7 @@ def test_topology_forgets_departed_servers_and_links():
         run.server(f"pod{n}", "up").server(f"pod{n}", "removed")
         run.snap("leafz", {"links": [{"to": f"leaf{n}"}]})
     assert mentions(headline(run.server("n2", "up")), 2)
+    assert "pod199" in run.state.nodes and "pod0" not in run.state.nodes
     assert len(run.state.nodes) < 100 and list(run.state.wires) == ["leaf199>n1"]
 
 
@@ -252,6 +256,8 @@ def test_accounts_admits_forgotten_traces_and_subjects():
     run = Replay(accounts).snap("accounts", {name: {"exports": [], "imports": []} for name in "AB"})
     run.add(*(Pub(id=str(n), client="c", subject="a", traced=True) for n in range(MAX_TRACES + 2)))
     assert run.state.untraced == 2
+    run.state.traces["2"].imports.append("crossed")
+    assert run.add(Pub(id="next", client="c", subject="a", traced=True)).state.untraced == 2
     for n in range(MAX_STOPS + 1):
         run.add(Pub(id="x", client="c", subject=f"s{n}", traced=True), Hop(id="x", step="in", account="A"))
         run.add(End(of="trace", id="x", outcome="nobody"))
@@ -285,7 +291,7 @@ def test_mirrors_draws_no_message_as_stored_that_may_be_gone():
     story.store("ORDERS", 7)
     kinds = {m.key: m.state.get("what") for m in walk(mirrors.draw(story.state).marks)}
     assert [kinds[f"msg/ORDERS/{seq}"] for seq in (6, 7)] == ["unknown", "here"]
-    assert kinds["msg/ORDERS/6@COPY"] == "here"
+    assert kinds["msg/ORDERS/6@COPY"] == "here" and story.state.behind(story.link("COPY")) == 1
     story.tell(Drop(stream="COPY", why="", count=1))
     kinds = {m.key: m.state.get("what") for m in walk(mirrors.draw(story.state).marks)}
     assert kinds["msg/ORDERS/6@COPY"] == "unknown"
@@ -308,6 +314,9 @@ def test_a_limit_that_was_reached_later_is_not_blamed(has_closed):
     run.publish(Hop(id="", step="egress", via="client", client="audit", sub="orders.new", place="n1"))
     run.add(Recv(id=run.state.messages[-1].id, client="audit", sid=1, subject="orders.new"))
     run.add(*[Sub(client="audit", sid=1, subject="orders.new", state="closed")] * has_closed).publish()
+    run.publish(
+        Hop(id="", step="egress", via="client", client="audit", sub="orders.new", place="n1"), dry=True
+    )
     blamed = []
     for message in run.state.messages[::2]:
         run.state.selection = f"msg/{message.id}"
@@ -317,3 +326,31 @@ def test_a_limit_that_was_reached_later_is_not_blamed(has_closed):
         ]
         blamed.append(("limit" in " ".join(texts), "limit" in " ".join(run.view.describe(run.state))))
     assert blamed == [(False, False), (True, True)]
+
+
+def test_topology_names_the_panels_that_do_not_fit():
+    run = Replay(topology, servers=())
+    run.add(*(Server(name=f"{c}{n}", state="up", cluster=c) for c in "abc" for n in (1, 2)))
+    run.add(*(Link(a=a, b=b, type="gateway", state="open") for a, b in (("a1", "b1"), ("b1", "c1"))))
+    for name, hub in (("x", "a1"), ("y", "c1")):
+        run.server(name, "up").add(Link(a=name, b=hub, type="leafnode", state="open"))
+    plan = build_topology(run.state).plan
+    assert plan.rest and sorted(g.name for g in (*plan.rest, *(box.group for box in plan.boxes))) == [
+        *"abcxy"
+    ]
+
+
+def test_events_keeps_the_order_of_a_client_beyond_its_list():
+    run = Replay(events).add(*(Conn(client=f"c{n}") for n in range(MAX_ITEMS + 1)))
+    run.add(*(Conn(client=f"d{n}", state="closed") for n in range(MAX_ITEMS)))
+    run.add(*(Conn(client=f"c{MAX_ITEMS}", state=state) for state in ("closed", "open")))
+    assert [entry.verb for entry in run.state.of_kind("client")] == ["connected", "closed", "connected"]
+
+
+def test_objects_counts_all_left_over_chunks():
+    story = Store()
+    for n in range(MAX_ROWS + 3):
+        story.put("a", f"nuid{n}", 2)
+    left_over = 2 * (MAX_ROWS + 2)
+    assert mentions(objects.describe(story.state)[0], left_over, MAX_ROWS + 2)
+    assert {entry.count for entry in objects.draw(story.state).legend} == {2, left_over}

@@ -45,6 +45,7 @@ def find_absent_servers(poll: PollResult) -> dict[str, Absence]:
             # A leader that never had contact with the peer reports 0.
             quiet = peer.get("active", 0) / 1e9 or entry.age("cluster.leader_since")
             no_contact = not peer.get("current") and (quiet > _HEARTBEAT_TIMEOUT or not peer.get("active"))
+            no_contact |= bool(peer.get("offline"))  # after an orderly stop, it may still be "current"
             if peer["name"] in poll.silent or (no_contact and peer["name"] not in poll.servers):
                 absence = absences.setdefault(peer["name"], Absence(entry.get("cluster.name") or ""))
                 # 2.10 counts from the year 1970 instead.

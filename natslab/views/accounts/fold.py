@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 
 from natslab.tape.event import End, Event, Hop, Many, Pub, Snap
 from natslab.tape.subject import matches
+from natslab.views._accounts import list_crossings
 from natslab.views._contract import fold_common
 from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, Trace
 
@@ -32,9 +33,16 @@ def fold(state: State, event: Event) -> None:
         state.untraced += event.count
     elif isinstance(event, Hop) and event.id in state.traces:
         _apply_hop(state, state.traces[event.id], event)
+        if (event.step, event.via) != ("egress", "client"):
+            state.traces[event.id].hops.append(event)
     elif isinstance(event, End) and event.of == "trace":
         trace = state.traces.pop(event.id, None)
-        if trace and len(trace.accounts) == 1 and event.outcome != "refused":
+        if trace is None:
+            return
+        for hop in list_crossings(state, trace.hops):
+            if hop.via == "leafnode":
+                _apply_hop(state, trace, hop)
+        if len(trace.accounts) == 1 and event.outcome != "refused":
             _count_stop(state, trace.accounts[0], trace.subject)
 
 

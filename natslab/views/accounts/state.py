@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from natslab.tape.event import Hop
 from natslab.tape.subject import overlaps
 from natslab.views._contract import ViewState
 
@@ -51,6 +52,7 @@ class Trace(msgspec.Struct):
     subject: str
     accounts: list[str]
     imports: list[str] = []
+    hops: list[Hop] = []  # all but the deliveries to clients
 
 
 class State(ViewState, kw_only=True):

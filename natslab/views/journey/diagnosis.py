@@ -10,6 +10,7 @@ from natslab._util.text import join_names, natural_key
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
+from natslab.views._accounts import list_crossings
 from natslab.views._counts import Count
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
@@ -75,6 +76,10 @@ def _diagnose_traced(state: State, message: Message) -> Case:
             column = Column(part.place, "told", egress.place if egress else "", part.via, after)
             case.columns.append(column)
         _apply_hops(state, case, column, hops)
+    for hop in list_crossings(state, message.hops):
+        leaf = case.column(hop.place) if hop.via == "leafnode" else None
+        if leaf and (hub := case.column(leaf.parent)):
+            hub.findings["account"] = Finding("cleared", "enters account", hop.account)
     for egress in sent.values():
         if case.column(egress.client) is None:
             case.columns.append(Column(egress.client, "silent", egress.place, egress.via))

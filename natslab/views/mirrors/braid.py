@@ -96,9 +96,8 @@ def _draw_slot(
     """Return the box for one sourced message, labelled with its sequence `seq` in the origin."""
     status = "unknown" if stream.may_lack(copy_seq) else "here" if stream.has(copy_seq) else "gone"
     pen, present = Pen(f"braid/{stream.name}/msg/{copy_seq}"), status == "here"
-    paint = {"here": "stored edge", "unknown": "edge ink3", "gone": "ghost"}[status]
-    shape, width = f"{paint} base-ground", 1.75 if present else 1.0
-    pen.rect("box", 0, 0, slot_width, SLOT, shape, 5, width=width)
+    shape = {"here": "stored edge base-ground", "unknown": "fill line", "gone": "ghost base-ground"}[status]
+    pen.rect("box", 0, 0, slot_width, SLOT, shape, 5, width=1.75 if present else 1.0)
     pen.label("n", slot_width / 2, 15, str(seq), f"t11 num middle{'' if present else ' ink3'}")
     return pen.group(
         f"Message {copy_seq} in {short_name(stream.name, 40)} is a copy of message {seq} in "

@@ -140,7 +140,7 @@ def _build_legend(marks: list[Mark]) -> list[Legend]:
         "here": Legend("stored edge base-ground", "square", "message"),
         "spared": Legend("ink edge base-panel2", "square", "removed from origin, kept here"),
         "gone lag": Legend("ghost", "square", "removed or not yet copied"),
-        "unknown": Legend("edge ink3 base-ground", "square", "may have been removed"),
+        "unknown": Legend("fill line", "square", "may have been removed"),
         "filtered": Legend("fill line", "circle", "filtered out"),
         "refused": Legend("dead fill", "square", "rejected"),
     }
@@ -277,7 +277,7 @@ class _Block:
         if status == "spared":
             classes, style = "ink edge base-panel2", "t11 w6 num middle"
         elif status == "unknown":
-            classes, width, style = "edge ink3 base-ground", 1.0, "t11 ink3 num middle"
+            classes, width, style = "fill line", 1.0, "t11 ink2 num middle"
         elif status in ("gone", "lag"):
             classes, width, style = "ghost", 1.0, "t11 ink3 num middle"
         box_width = self.block.slot

@@ -230,6 +230,8 @@ def behind(state: State, link: Link) -> int:
     if not copied and link.late:
         return link.lag
     missing = max(0, origin.record.within(copied + 1, origin.last) - origin.record.unlocated)
+    if doubted := origin.record.doubted:  # the removals that were only counted lie before that
+        missing = max(missing, origin.record.within(max(copied, doubted) + 1, origin.last))
     is_exact = link.mirror and (copied < origin.first or not origin.record.unlocated)
     return missing if is_exact else max(link.lag, missing)
 

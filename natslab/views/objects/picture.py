@@ -54,8 +54,8 @@ def draw(state: State) -> Scene:
         for row in section.shown:
             scene.marks.append(_draw_row(section.bucket.name, row, state.width, y))
             y += 50 if state.width == WIDTH else 86
-            for frame, count in _style_runs(row):
-                counts[frame] += count
+        for frame, count in (run for row in section.rows for run in _style_runs(row)):
+            counts[frame] += count
         if section.shown and (omitted := len(section.rows) - len(section.shown)):
             text = f"and {pluralize(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
             key = f"store/{section.bucket.name}/more"

@@ -47,11 +47,12 @@ def _describe_section(section: Section) -> tuple[str, str]:
         )
         return (
             f"{store} has {pluralize(section.bucket.messages, 'message')}.",
-            "A meta record could not be read in full."
-            if is_unread
-            else "Not all of them have been observed.",
+            "A meta record could not be read in full." if is_unread else "Not all chunks have been observed.",
         )
-    name, chunks = f"“{short_name(row.name, 24)}”", pluralize(row.kept, "chunk")
+    # Each put that has left chunks behind has its own row.
+    alike = [each for each in section.rows if (each.status, each.name) == (row.status, row.name)]
+    name, chunks = f"“{short_name(row.name, 24)}”", pluralize(sum(each.kept for each in alike), "chunk")
+    size, is_single = format_size(sum(each.bytes for each in alike)), len(alike) == 1
     match row.status:
         case "damaged":
             return (
@@ -60,13 +61,15 @@ def _describe_section(section: Section) -> tuple[str, str]:
                 "put repairs it.",
             )
         case "orphaned" if row.name:
+            versions = "an earlier" if is_single else f"{format_int(len(alike))} earlier versions of"
             return (
-                f"{store} still has {chunks} ({format_size(row.bytes)}) left over from an earlier {name}.",
+                f"{store} still has {chunks} ({size}) left over from {versions} {name}.",
                 "They are not listed, but they use storage until the client purges them.",
             )
         case "orphaned":
+            puts = f"A put to {store} has" if is_single else f"{format_int(len(alike))} puts to {store} have"
             return (
-                f"A put to {store} has written {chunks} ({format_size(row.bytes)}) but no meta record.",
+                f"{puts} written {chunks} ({size}) but no meta record.",
                 "The put is still running or was abandoned. Orphaned chunks are not listed, but they use "
                 "storage.",
             )

@@ -30,7 +30,7 @@ def draw(state: State) -> Scene:
     """
     scene = blank_scene(state, "overview", TITLE, SOURCES, *describe(state))
     scene.width = state.width
-    if (overview := state.overview) is None:
+    if (overview := state.current) is None:
         return scene
     limit = MAX_ROWS if state.detail else SIMPLE_ROWS
     shown, rest = state.findings[:limit], state.findings[limit:]
@@ -112,12 +112,14 @@ def _command_button(n: int, line: str, y: float, max_width: float) -> Group:
 def _draw_totals(scene: Scene, overview: Overview, top: float) -> float:
     """Add the counts of servers, streams and so on that were examined to `scene`; return the y below."""
     pen, y = Pen("rest"), top + 32
-    if overview.is_conclusive:
+    # The streams and clients of a server that is not responding are missing, or were not checked.
+    is_conclusive = overview.is_conclusive and all(node.up for node in overview.servers)
+    if is_conclusive:
         pen.circle("disc", 34, y - 5, 9, "fill ink")
         pen.path("tick", translate_path("M-4 0L-1 3L4 -3", 34, y - 5), "edge ground none round", 1.75)
     text = (
         "Found so far"
-        if not overview.is_conclusive
+        if not is_conclusive
         else "No other findings in"
         if overview.findings
         else "No problems in"

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import replace
 
 from natslab.tape.event import Event, Snap
-from natslab.tape.overview import Finding, Overview
+from natslab.tape.overview import Finding, Node, Overview
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._findings import format_rule
 
@@ -18,6 +19,16 @@ class State(ViewState, kw_only=True):
 
     overview: Overview | None = None
     resolved: list[Finding] = []  # the problems that the latest change of the findings has ended
+
+    @property
+    def current(self) -> Overview | None:
+        """`overview`, in which a lab's stopped and frozen servers are not up, even if no poll shows that."""
+        away = [name for name, status in self.servers.items() if status in ("down", "frozen")]
+        if self.overview is None or self.is_attached or not (away and self.overview.servers):
+            return self.overview
+        nodes = {node.name: node for node in self.overview.servers}
+        nodes |= {name: replace(nodes.get(name) or Node(name), up=False) for name in away}
+        return replace(self.overview, servers=list(nodes.values()))
 
     @property
     def findings(self) -> list[Finding]:

@@ -45,7 +45,7 @@ def _describe_no_problems(overview: Overview) -> str:
     if overview.has_failed_plugin:
         return "The check is incomplete because a plugin failed."
     if not all(node.up for node in overview.servers):
-        return "A restart may be in progress."
+        return "No other problem is confirmed so far."
     if overview.findings:
         return f"No problem is confirmed, but see the {'note' if len(overview.findings) == 1 else 'notes'}."
     if overview.unreached or not overview.all_servers:
@@ -63,7 +63,7 @@ def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
 
 def describe(state: State) -> tuple[str, str]:
     """Return the headline for the newest report, and a note on the filter or the first findings."""
-    if state.overview is None or not state.overview.servers:
+    if (overview := state.current) is None or not overview.servers:
         return describe_outage(state) or "No server has reported yet, so nothing could be checked.", ""
     notes = ["Only findings that match your filter are shown."] if state.of else []
     if not state.detail:
@@ -71,7 +71,7 @@ def describe(state: State) -> tuple[str, str]:
             f"No longer reported: {short_name(f.name, 24)} ({format_rule(f.rule)})." for f in state.resolved
         ]
         notes += [f"{short_name(f.name, 24)}: {sanitize_text(f.sentence)}" for f in state.findings[:2]]
-    return headline(state.overview), fill_note(state, notes)
+    return headline(overview), fill_note(state, notes)
 
 
 def finding_cells(finding: Finding) -> list[str]:

@@ -228,9 +228,15 @@ def table(state: State) -> Table:
             f"old/{outcome}/{subject}", f"{n} older", subject, "", state.name_outcome(outcome), "", "", ""
         )
     for r in shown:
-        counts = str(len(r.legs)), str(r.answers), _format_ignored(r.late, r.discarded)
+        counts = _format_responders(r), str(r.answers), _format_ignored(r.late, r.discarded)
         add_row(f"req/{r.id}", str(r.n), r.subject, r.requester, state.name_outcome(r.outcome), *counts)
     return result
+
+
+def _format_responders(r: Request) -> str:
+    """Return how many clients and streams received a request. A reply proves that there was one."""
+    count = len(r.legs) + bool(r.captured_by)
+    return "at least 1" if r.answers and not count else str(count)
 
 
 def _format_ignored(late: int, discarded: int) -> str:

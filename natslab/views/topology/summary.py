@@ -314,11 +314,15 @@ def _describe_survivors(topo: Seen, group: Group) -> str:
     if not voters.nodes:
         return ""
     alive = len(voters.running())
-    return f"{alive} of {voters.size} {voters.noun}s {'is' if alive == 1 else 'are'} still running, " + (
-        "which is a majority, so JetStream can keep working."
-        if voters.is_majority(alive)
-        else "which is not a majority, so JetStream stalls."
-    )
+    start = f"{alive} of {voters.size} {voters.noun}s {'is' if alive == 1 else 'are'} still running, which is"
+    if not voters.is_majority(alive):
+        return f"{start} not a majority, so JetStream stalls."
+    margins: Counter[str] = Counter()  # stream -> its running replicas less the others
+    for node in voters.nodes:
+        margins.update(dict.fromkeys(topo.state.kept.get(node.name, ()), 1 if node.live else -1))
+    if min(margins.values(), default=1) <= 0:
+        return f"{start} a majority, but a stream also needs most of its own replicas."
+    return f"{start} a majority, so JetStream can keep working."
 
 
 def _describe_servers(topo: Seen) -> Iterator[Summary]:
