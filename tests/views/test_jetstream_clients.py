@@ -67,3 +67,16 @@ def test_push_client_of_a_replaced_consumer_is_counted_once():
     )
     replay.snap("consumer", consumer | {"gone": True}).snap("consumer", consumer | {"config": {}})
     assert [row[4] for row in routing.table(replay.state).rows if row[0] in ("app", "all")] == ["1", "1"]
+
+
+def test_headline_does_not_count_fewer_subscriptions_than_are_drawn():
+    replay = Replay(routing).snap("stream", {"name": "S", "config": {"subjects": ["s"]}})
+    replay.snap("consumer", {"stream": "S", "name": "c", "config": {}})
+    replay.add(
+        Sub(client="audit", sid=1, subject="news"),
+        Deliver(stream="S", consumer="c", seq=1, cseq=1, client="app", sid=1, subject="s"),
+        Pub(id="1", client="shop", subject="other", traced=True),
+        End(of="trace", id="1", outcome="nobody"),
+    )
+    assert {row[0] for row in routing.table(replay.state).rows} == {"audit", "app", "all"}
+    assert "only" not in routing.describe(replay.state)[0]

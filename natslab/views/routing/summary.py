@@ -226,6 +226,8 @@ def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list
             return [subject, (" may have reached clients that were not observed.", "")]
         if unknown:
             return [subject, (" was not traced, so its recipients are unknown.", "")]
+        if any(v.sub.consumer for v in shown.verdicts):  # these are drawn too, but not counted
+            return [subject, (f" {verb} no subscriptions.", "")]
         if shown.existing_count == 1:
             return [
                 subject,
