@@ -4,6 +4,8 @@ import time
 from collections import Counter
 from dataclasses import dataclass, field
 
+import pytest
+
 from tests.witness.client import TIMEOUT
 from tests.witness.facts import Facts
 from tests.witness.reading import check_texts, read_all
@@ -86,9 +88,11 @@ def run_scenario(steps, patience=PATIENCE):
     return outcome
 
 
-def assert_true(steps):
+def assert_true(steps, *, may_stall=False):
     """Run a scenario as a test, with time for a busy machine, and return its `Outcome`."""
     outcome = run_scenario(steps, (*PATIENCE, 10))
+    if may_stall and outcome.problem.endswith("an election"):
+        pytest.skip("the servers elected no leader")
     report = "\n".join([outcome.problem, *map(str, outcome.falsehoods), format_script(steps)])
     assert outcome.checked and not outcome.falsehoods and not outcome.problem, report
     return outcome

@@ -29,7 +29,7 @@ def describe(state: State) -> tuple[str, str]:
     shown = build_cells(state)
     violation = find_focus(state, shown)[1] or next(reversed(state.violations), None)
     tried = (
-        "Every permission was tested."
+        "Every permission shown was tested."
         if shown
         else f"Run %{TRY_COMMAND} to test each user against each subject."
     )
