@@ -13,6 +13,7 @@ from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import watching
 from tests.sources.test_acks import fetch_all, newest, start, story
+from tests.sources.test_leader_reports import answers, stream
 from tests.sources.test_streams import agree, make, put
 
 pytestmark = pytest.mark.slow
@@ -329,5 +330,22 @@ def test_consumer_that_is_created_again_was_not_reset(with_stream):
             await consume()
             await until(lambda: len(w.all(Deliver)) == 2)
             assert w.all(Snap, what="reset") == []
+
+    run(go())
+
+
+def test_new_consumer_without_a_leader_is_gone_only_once_no_server_lists_it():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await stop_polling(w)
+            await make(js)
+            await js.add_consumer("S", durable_name="c")
+            await until(lambda: w.all(Snap, what="consumer"))
+            w.monitor.listed = w.tape.now() + 60, frozenset("S")
+            leaderless = {"name": "c", "cluster": {"name": "C1", "raft_group": "C-R2M-x"}}
+            for consumers, snaps in (([leaderless], 1), ([], 2)):
+                report = w.monitor._merger.merge(answers(n1=[stream("n1", consumers=consumers)]))
+                w.advisories._responses.on_report(report)
+                assert len(w.all(Snap, what="consumer")) == snaps
 
     run(go())

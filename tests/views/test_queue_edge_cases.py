@@ -144,3 +144,11 @@ def test_note_names_the_successor_only_if_there_is_just_one(names):
     story.close("w1")
     story.pub(3)
     assert ("w2" in queue.describe(story.state)[1]) == (len(names) == 2)
+
+
+def test_table_counts_present_and_past_members_apart():
+    story = members("w1", "w2")
+    story.pub(to="w2")
+    assert queue.table(story.state).rows[0][1] == "2 members"
+    story.close("w2")
+    assert mentions(queue.table(story.state).rows[0][1], "1 member", 2)

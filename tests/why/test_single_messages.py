@@ -41,6 +41,14 @@ def test_message_that_max_ack_pending_holds_back(seq, is_held_back):
     assert any(step.topic == "max_ack_pending" for step in steps) == is_held_back
 
 
+@pytest.mark.parametrize(("policy", "topics"), [("all", ["pending"]), ("last_per_subject", [])])
+def test_message_that_a_consumer_may_skip_is_not_said_to_wait(policy, topics):
+    report = consumer(durable_name="c", deliver_policy=policy, filter_subject="s")
+    report.data["num_pending"] = 1
+    steps = record(stream("S"), store("S", 1), store("S", 2), report, reader=lambda t: ask(t, "S", 1)).items
+    assert [step.topic for step in steps[1:]] == topics
+
+
 def test_message_is_found_by_its_id():
     events = (
         stream("S"),
@@ -57,7 +65,8 @@ def test_repeats_of_one_message_have_one_count_and_no_redundant_cause():
         Observation("redelivered", "S", "c", seqs=[(seq, seq)], reason=reason, attempt=attempt)
         for attempt, (seq, reason) in enumerate(causes, 2)
     ]
-    expected = [("expired", 5), ("nak", 5), ("", 6), ("ack too late", 7)]
+    repeats.append(Observation("acked again", "S", "c", seqs=[(1, 1)], attempt=2))
+    expected = [("expired", 5), ("nak", 5), ("", 6), ("ack too late", 7), ("", 5)]
     assert [(each.reason, each.attempt) for each in unite_repeats(repeats)] == expected
 
 
