@@ -168,7 +168,7 @@ def test_output_in_a_pipe_is_utf8_and_wildcards_are_subjects(shared, tmp_path):
 def test_publish_precedes_its_effects_although_the_server_has_a_coarse_clock(shared, monkeypatch):
     if sys.platform != "win32":  # as if the server's clock had last advanced 8 ms ago
         monkeypatch.setattr(time, "time", lambda read=time.time: read() + 0.008)
-        for module in "streams", "trace_report":
+        for module in "tracked_stream", "trace_report":
             monkeypatch.setattr(f"natslab.sources.{module}.SERVER_CLOCK_STEP", 0.016)
     shared.run("stream add TICKS --subjects ticks --defaults")
     shared.run("sub tocks")
