@@ -35,7 +35,7 @@ from natslab.sources.tracked_consumer import (
     matches_report,
     read_sequences,
 )
-from natslab.tape.event import Ack, Deliver, Snap
+from natslab.tape.event import MAX_ACK_BODY, Ack, Deliver, Snap
 from natslab.tape.tape import Tape
 
 BATCH_DELAY = 0.01  # seconds for which acks are batched before they are emitted, as traces are
@@ -43,7 +43,6 @@ SAMPLE_WAIT = 0.005  # seconds in which the server's latency sample for an ack m
 POLL_INTERVAL = 0.1  # seconds between reads of the state files
 GRACE = 0.05  # seconds after ack_wait in which an ack may still be on its way to us
 INFER_AFTER = 0.25  # seconds after which an unreported delivery is attributed to an external client
-MAX_BODY = 256  # characters of an ack body that are kept
 FORGET_AFTER = 5.0  # seconds after which a consumer that no server reports is forgotten
 MAX_INFERRED = 200  # deliveries to external clients that are inferred at a time
 OVERLAP = 1.0  # seconds in which two subscriptions may receive the same ack
@@ -324,7 +323,7 @@ class AckSource:
         tracked.answers.append((cseq, verb))
         if tracked.throttled or not tracked.count_ack(time.time()):
             if verb == "term" and tracked.apply_to_floor(verb, seq, cseq):
-                tracked.announcements.terms.append((seq, tries, reason[:MAX_BODY]))
+                tracked.announcements.terms.append((seq, tries, reason[:MAX_ACK_BODY]))
             return
         self._read_tape()
         if not tracked.attempts.has_seen(cseq):
@@ -395,7 +394,7 @@ class AckSource:
                 attempt=tries,
                 client=client,
                 took=self._latencies.pop((stream, consumer, cseq), 0.0),
-                wire=body.decode(errors="replace")[:MAX_BODY],
+                wire=body.decode(errors="replace")[:MAX_ACK_BODY],
                 ignored=not tracked.apply_to_floor(fields["verb"], seq, cseq),
                 **fields,
             )

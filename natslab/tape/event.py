@@ -9,6 +9,8 @@ import msgspec
 
 #: The server's reasons for terminating a delivery whose message has left the stream.
 REMOVAL_REASONS = ("Unacknowledged message was deleted", "Message deleted by stream limits")
+#: The characters that the tape keeps of an ack's body, or of a reason in the Snap "announced".
+MAX_ACK_BODY = 256
 
 #: Pseudo-sids in the "traffic" Snap: the messages that a connection sent, and those to all its inboxes.
 SENT, INBOXES = 0, -1

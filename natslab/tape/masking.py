@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from natslab._util.user_secrets import Masks, Secrets
-from natslab.tape.event import REMOVAL_REASONS, Ack, End, Event, Pub, Snap, Store
+from natslab.tape.event import MAX_ACK_BODY, REMOVAL_REASONS, Ack, End, Event, Pub, Snap, Store
 from natslab.tape.journal import encode_event
 
 # Views parse these, and find names in them.
@@ -81,7 +81,7 @@ def mask_event(event: Event, secrets: Secrets, aliases: Aliases) -> Event:
     elif isinstance(event, End) and event.error:
         event = msgspec.structs.replace(event, error=secrets.mask(event.error))
     elif isinstance(event, Ack) and event.reason and not event.removed:
-        reason, wire = secrets.mask(event.reason), secrets.mask(event.wire)
+        reason, wire = secrets.mask(event.reason), _mask_ack_body(event.wire, secrets)
         event = msgspec.structs.replace(event, reason=reason, wire=wire)
     elif isinstance(event, Snap) and (fields := _mask_report(event, secrets, aliases)):
         event = msgspec.structs.replace(event, data=event.data | fields)
@@ -99,6 +99,11 @@ def _mask_payload(subject: str, text: str, is_cut: bool, secrets: Secrets, alias
     return secrets.mask(text, is_cut=is_cut)
 
 
+def _mask_ack_body(text: str, secrets: Secrets) -> str:
+    """Return an ack's masked body or reason, which may have been cut in the middle of a secret."""
+    return secrets.mask(text, is_cut=len(text) >= MAX_ACK_BODY)
+
+
 def _mask_report(report: Snap, secrets: Secrets, aliases: Aliases) -> dict[str, Any]:
     """Return the masked values of those fields of a report that quote a client's message."""
     data = report.data
@@ -107,7 +112,7 @@ def _mask_report(report: Snap, secrets: Secrets, aliases: Aliases) -> dict[str, 
         return {"payload": _mask_payload(data.get("subject", ""), data["payload"], is_cut, secrets, aliases)}
     if report.what == "announced":
         terms = [
-            [seq, attempt, reason if reason in REMOVAL_REASONS else secrets.mask(reason)]
+            [seq, attempt, reason if reason in REMOVAL_REASONS else _mask_ack_body(reason, secrets)]
             for seq, attempt, reason in data["terms"]
         ]
         return {"terms": terms}

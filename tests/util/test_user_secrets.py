@@ -107,6 +107,16 @@ def test_passwords_are_found_in_arguments(line, passwords):
     assert [password for _, password in find_in_arguments(shlex.split(line))] == passwords.split()
 
 
+def test_tape_masks_a_secret_at_the_cut_of_a_long_term():
+    tape = Tape()
+    tape.secrets.add("Marker7391")
+    reason = "Marker7".rjust(256, ".")
+    tape.append(Ack(stream="S", consumer="c", seq=1, verb="term", reason="why", wire=reason))
+    tape.append(Snap(what="announced", data={"stream": "S", "terms": [[1, 1, reason]]}))
+    ack, announced = tape.between(0, 2)
+    assert "Marker" not in ack.wire and "Marker" not in announced.data["terms"][0][2]
+
+
 def test_tape_masks_content_but_keeps_names():
     tape = Tape()
     tape.secrets.add("orders", "Marker7391")
