@@ -680,10 +680,12 @@ class AckSource:
     def _is_lagging(self, tracked: TrackedConsumer, state: ConsumerState) -> bool:
         """Return whether a state file may predate a reset, or is behind the previous leader's last state.
 
-        False if it matches the leader's report since then, or if that was more than FILE_LAG ago.
+        The server does not save a reset during another write, so the file can be old until the next delivery.
         """
-        if self._tape.now() - tracked.reset_at < FILE_LAG:  # the server does not save it during another write
+        if self._tape.now() - tracked.reset_at < FILE_LAG:
             return tracked.reported_at < tracked.reset_at or not matches_report(tracked, state)
+        if -math.inf < tracked.reset_at <= tracked.reported_at and not tracked.reported_cseq:
+            return state.delivered[0] > 0
         previous = tracked.state
         if (
             previous is None

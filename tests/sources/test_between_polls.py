@@ -288,6 +288,29 @@ def test_state_file_from_before_a_reset_is_left_out(monkeypatch):
     run(go())
 
 
+def test_state_file_that_a_reset_never_replaced_is_left_out(monkeypatch):
+    """The server does not repeat the skipped write, so the file stays until the next delivery."""
+    monkeypatch.setattr(acks, "FILE_LAG", 0)
+
+    async def go():
+        async with watching() as w:
+            sub = await start(w, 3)
+            await (await fetch_all(sub, 2))[0].ack_sync()
+            await w.settle()
+            (path,) = w.fleet.servers["n1"].config.store.rglob("o.dat")
+            await until(lambda: decode(path.read_bytes()).floor == (1, 1))
+            outdated = path.read_bytes()
+            await sub._nc.request("$JS.API.CONSUMER.RESET.S.C", timeout=TIMEOUT)
+            await until(lambda: w.all(Snap, what="reset") and newest(w, "pending")["delivered"] == [0, 1])
+            path.write_bytes(outdated)
+            w.acks.read_state_files()
+            assert newest(w, "pending")["pending"] == []
+            await fetch_all(sub, 1)
+            await until(lambda: newest(w, "pending")["delivered"] == [1, 2])
+
+    run(go())
+
+
 def test_an_ack_after_a_consumer_reset_is_not_ignored():
     """A reset starts the consumer sequence at 1 again, which is below the last known ack floor."""
 
