@@ -69,6 +69,20 @@ def test_push_client_of_a_replaced_consumer_is_counted_once():
     assert [row[4] for row in routing.table(replay.state).rows if row[0] in ("app", "all")] == ["1", "1"]
 
 
+def test_reader_does_not_hide_a_later_subscription_with_its_sid():
+    replay = Replay(routing).snap("stream", {"name": "S", "config": {"subjects": ["s"]}})
+    replay.snap("consumer", {"stream": "S", "name": "c", "config": {}})
+    replay.add(
+        Pub(id="1", client="shop", subject="s"),
+        Store(stream="S", seq=1, subject="s"),
+        Recv(id="", client="app", sid=1, subject="s", reply="$JS.ACK.S.c.1.1.1.1.0"),
+        Deliver(stream="S", consumer="c", seq=1, cseq=1, client="app", sid=1, subject="s"),
+        Conn(client="app", no=1, state="closed"),
+        Sub(client="app", sid=1, subject="news"),
+    )
+    assert {row[1] for row in routing.table(replay.state).rows if row[0] == "app"} == {"news", "s"}
+
+
 def test_headline_does_not_count_fewer_subscriptions_than_are_drawn():
     replay = Replay(routing).snap("stream", {"name": "S", "config": {"subjects": ["s"]}})
     replay.snap("consumer", {"stream": "S", "name": "c", "config": {}})

@@ -137,8 +137,9 @@ def select_shown(state: State) -> Shown:
             deliver_subjects.add(consumer.deliver_subject)
             verdicts += judged
     # A reader stands for its client's subscription, also after a new consumer has taken its consumer's name.
-    inboxes = {(v.sub.client, v.sub.sid) for v in verdicts}
-    plain = (v for v in shown.verdicts if (v.sub.client, v.sub.sid) not in inboxes)
+    # Another connection of that client may use the same sid for something else.
+    began = {(v.sub.client, v.sub.sid): v.sub.spans[0][0] for v in verdicts}
+    plain = (v for v in shown.verdicts if not v.sub.is_active_at(began.get((v.sub.client, v.sub.sid), -1)))
     shown.verdicts = [v for v in plain if v.sub.subject not in deliver_subjects] + verdicts
     return shown
 
