@@ -93,7 +93,9 @@ class Contents:
 
     def update(self, first: int, last: int, **changes: float | None) -> None:
         """Set fields of the runs from `first` to `last`."""
-        self._replace(first, last, changes)
+        runs = self.runs[self._locate(first, last)]
+        if any(getattr(run, name) != value for run in runs for name, value in changes.items()):
+            self._replace(first, last, changes)  # this sorts the subject's whole index again
 
     def shrink(self) -> None:
         """Merge the oldest runs into one if there are more than MAX_RUNS."""

@@ -364,3 +364,10 @@ def test_gap_among_merged_messages_is_not_removed_again(monkeypatch):
     story.settle()
     story.store("a" * 10)
     assert story.rest(15, 0) == {"deleted": 1, "": 13}
+
+
+def test_update_that_changes_nothing_splits_no_run():
+    contents = stream_contents.Contents()
+    contents.append(Run(1, 100, 0.0, 0.0, "a"))
+    contents.update(50, 50, is_doubtful=False)
+    assert len(contents.runs) == 1
