@@ -268,9 +268,8 @@ class Large:
         hidden = Count(
             max(0, record.within(column.first, column.last) - record.unlocated), not record.unlocated
         )
-        text = (
-            f"{'message ' * (column.first == column.last)}{column.span} not shown"  # or it reads as a count
-        )
+        noun = "message " * (column.first == column.last)  # a single number would read as a count
+        text = f"{noun}{column.span} not shown"
         pen.label("words", column.x, 160, text, "t11 ink3 middle")
         marks: list[Mark] = [pen.group(f"{text}: {hidden.format('message')}." if hidden.n else f"{text}.")]
         for subject in self.named:
