@@ -26,10 +26,14 @@ from natslab.tape.event import Ack, Snap
 from natslab.tape.tape import Tape
 
 BATCH_DELAY = 0.01  # seconds for which advisories are batched before they are emitted
-MAX_PER_SECOND = 200  # advisories of one type, except for purges and deletions
+MAX_PER_SECOND = 200  # advisories of one type, except for those that views count
 MAX_REQUEST_LENGTH = 2_000  # characters
 
 _REMOVING = re.compile(r"\.API\.(?:STREAM\.(?:PURGE|DELETE|MSG\.DELETE)|CONSUMER\.RESET)\.([^.]+)")
+#: The types of advisory, and the subjects of audited requests, that the events view counts.
+_COUNTED = re.compile(
+    r"^advisory\.v1\.(?:stream|consumer|snapshot|restore|server|api_limit)_|\.(?:LEADER\.STEPDOWN|PEER\.REMOVE)"
+)
 _TYPE_PREFIX = "io.nats.jetstream."
 
 
@@ -165,8 +169,9 @@ class AdvisorySource:
             what="advisory",
             data={"type": str(advisory["type"]), **data},
         )
-        # Without its request or deletion, a removal would be put down to another cause.
-        if removal_stream(snap) or data.get("action") == "delete" or self._count_within_limit(kind):
+        is_counted = _COUNTED.search(data["subject"] if kind == "advisory.v1.api_audit" else kind)
+        # Without its request, a removal would be put down to another cause.
+        if is_counted or removal_stream(snap) or self._count_within_limit(kind):
             self._tape.append(snap)
         if data.get("action") == "delete":
             self._responses.end(tuple(str(data[key]) for key in ("stream", "consumer") if key in data), t)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from typing import Any
 
@@ -13,6 +14,7 @@ from natslab import server_version
 from natslab.drawing.scene import NARROW, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.runtime.lab import Lab
+from natslab.sources import advisories
 from natslab.tape.event import Ack, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.views import events
 from natslab.views.events.state import MAX_ENTRIES, MAX_LIVES, State
@@ -526,6 +528,37 @@ def test_real_stream_and_consumer_events_are_listed(wait_for: Callable[..., floa
             snapshotted([format_entry(entry) for entry in kept]), "JOBS", "dd", "broken", "--for 50ms"
         )
         assert listed_items(lab, "JOBS")[0] == ("stream", "created", "JOBS")
+
+
+@pytest.mark.slow
+@pytest.mark.live_pictures
+def test_counts_of_a_burst_are_exact_or_lower_bounds(monkeypatch, wait_for: Callable[..., float]) -> None:
+    monkeypatch.setattr(advisories, "MAX_PER_SECOND", 2)
+    monkeypatch.setattr("natslab.sources.tracked_consumer.MAX_PER_WINDOW", 2)
+
+    async def create_consumers() -> int:
+        js = (await lab.client("admin")).jetstream()
+        await asyncio.gather(*(js.add_consumer("JOBS", durable_name=f"c{n}") for n in range(20)))
+        return (await js.stream_info("JOBS")).state.consumer_count
+
+    async def nak_all() -> None:
+        js = (await lab.client("admin")).jetstream()
+        for message in await (await js.pull_subscribe_bind("c0", "JOBS")).fetch(100):
+            await message.nak()
+
+    with Lab.up() as lab:
+        lab.run("stream add JOBS --subjects jobs --defaults")
+        lab.run("pub jobs x -J --count 100")
+        created, view = lab.run_coroutine(create_consumers()), lab.view("events")
+        assert view.state.counts["consumer"] == created == 20
+        assert "at least" not in view.text()
+
+        lab.run_coroutine(nak_all())
+        wait_for(lambda: "at least" in view.table().rows[-1][2])
+        assert 0 < view.state.counts["message"] < 100
+        assert all("at least" in format_entry(e) for e in view.state.of_kind("message") if e.count > 1)
+        assert "at least" not in lab.view("events", "consumers").text()
+        check(events, view.state)
 
 
 def test_a_narrow_picture_wraps_the_reason_for_a_disconnect() -> None:

@@ -241,6 +241,14 @@ def _handle_ack(state: State, event: Ack) -> None:
     )
 
 
+def _mark_unrecorded_acks(state: State, stream: str, consumer: str) -> None:
+    """Make lower bounds of the counts that a consumer affects which is too fast for an event per ack."""
+    names = (stream, consumer, *state.clients, *state.clusters)  # any client or server may have taken part
+    state.lacks_messages |= passes_filter(state, "message", names)
+    for entry in state.of_kind("message"):
+        entry.is_count_exact &= entry.about != f"{stream} {consumer}"
+
+
 # --- RAFT -------------------------------------------------------------------------------------
 
 
@@ -302,7 +310,7 @@ def _handle_snapshot(state: State, event: Snap) -> None:
     """Apply a snapshot: learn a RAFT group's title, or add entries for an advisory or varz counters.
 
     A new title replaces the group's id in earlier entries, `leaders` and `unsafe`. Leader and quorum
-    advisories update those two as well.
+    advisories update those two as well. A report of a very fast consumer makes counts lower bounds.
     """
     data = event.data
     if event.what == "group":
@@ -336,6 +344,8 @@ def _handle_snapshot(state: State, event: Snap) -> None:
             state, event, parsed.kind, parsed.verb, parsed.item, count=parsed.count, places=places,
             about=parsed.about, note=parsed.note, names=parsed.names,
         )  # fmt: skip
+    elif (event.what == "pending" and data.get("singly") is False) or event.what == "announced":
+        _mark_unrecorded_acks(state, str(data.get("stream")), str(data.get("consumer")))
     elif event.what == "varz":
         for verb, count in diff_health_counters(state.health, event.place, data):
             add_entry(state, event, "health", verb, event.place, count=count, places=[event.place])

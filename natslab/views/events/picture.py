@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import format_int, join_names, pluralize
+from natslab._util.text import join_names
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, isolate, sanitize_text, wrap_runs
@@ -49,19 +49,19 @@ def draw(state: State) -> Scene:
     top = head + 24
     x = max(left, cols.axis + 8) + cols.gap
     texts = _wrap_entries(shown, cols, cols.end - x - 20)
-    rows, gaps, y = _layout_rows(shown, texts, top, bool(count_older(state)))
+    rows, gaps, y = _layout_rows(shown, texts, top, bool(count_older(state).n))
     bottom = y + 4
     pen = Pen()
     pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
     pen.add(*draw_headings(state, lanes, head))
     scope = f"matching {fit(join_names(state.of), 300, 't11')}" if state.of else "in total"
-    total = f"{pluralize(state.total, 'event')} {scope}"
+    total = f"{state.count().format('event')} {scope}"
     pen.label("total/", cols.end, head, total, "t11 ink3 end num", max_width=cols.end - x - 8)
     first, top = top, top - 16
     pen.add(*draw_lifelines(state, lanes, shown, rows, top, bottom))
     pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
-    if count_older(state):
-        pen.label("more/", x + 16, first + 4, f"{format_int(count_older(state))} earlier", "t12 ink3")
+    if count_older(state).n:
+        pen.label("more/", x + 16, first + 4, f"{count_older(state).format()} earlier", "t12 ink3")
     for key, row_y, seconds in gaps:
         pen.add(_draw_gap(key, cols, row_y, seconds))
     previous: Entry | None = None
@@ -130,7 +130,7 @@ def _draw_entry(
         pen.label(f"text{i or ''}", x + 16, y + 4.5 + LINE * i, line)
     details: dict[str, object] = {"kind": entry.kind}
     if entry.count > 1:
-        details["count"] = entry.count
+        details["count"] = entry.count if entry.is_count_exact else f"at least {entry.count}"
     if entry.places:
         details["where"] = ", ".join(entry.places)
     if format_detail(entry):
@@ -168,7 +168,7 @@ def _styled_runs(entry: Entry, cols: Columns) -> list[Run]:
 
 
 def _build_legend(state: State) -> list[Legend]:
-    """Return a legend entry, with its total, per kind of event that occurred, except faults and checks."""
+    """Return a legend entry, with its total if exact, per kind of event, except faults and checks."""
     glyphs = {
         "server": Legend("fill ink", "circle", KINDS["server"]),
         "wire": Legend("edge ink2", "line", KINDS["wire"]),
@@ -180,7 +180,9 @@ def _build_legend(state: State) -> list[Legend]:
         "health": Legend("edge ink base-ground", "triangle", KINDS["health"]),
     }
     return [
-        Legend(entry.classes, entry.glyph, entry.word, state.counts[kind])
+        Legend(
+            entry.classes, entry.glyph, entry.word, state.counts[kind] if state.count(kind).is_exact else None
+        )
         for kind, entry in glyphs.items()
         if state.counts.get(kind)
     ]

@@ -42,6 +42,7 @@ class Entry(msgspec.Struct, omit_defaults=True):
     more: int = 0  # the affected names beyond `items`
     unlisted: dict[str, bool] = {}  # those names, while further events can merge into it
     is_more_exact: bool = True
+    is_count_exact: bool = True  # False if similar events may be missing from the tape
     places: list[str] = []  # the servers where it happened
     about: str = ""  # shared context, e.g. stream and consumer
     note: str = ""  # a reason or detail, as its source reported it
@@ -50,7 +51,7 @@ class Entry(msgspec.Struct, omit_defaults=True):
     @property
     def affected(self) -> Count:
         """The number of different names that its events concern."""
-        return Count(len(self.items) + self.more, self.is_more_exact)
+        return Count(len(self.items) + self.more, self.is_more_exact and self.is_count_exact)
 
     def add_item(self, item: str) -> None:
         """List or count the name that a further event concerns, unless an earlier one did."""
@@ -86,6 +87,7 @@ class State(ViewState, kw_only=True):
     entries: list[Entry] = []
     total: int = 0
     counts: dict[str, int] = {}
+    lacks_messages: bool = False  # `total` and the count of the kind "message" are lower bounds
     server_states: dict[str, str] = {}  # server -> its state
     clusters: dict[str, str] = {}  # server -> its cluster
     lives: list[Life] = []
@@ -95,6 +97,11 @@ class State(ViewState, kw_only=True):
     leaders: dict[str, str] = {}  # group title -> its leader
     unsafe: dict[str, bool] = {}  # group title -> whether it lost its quorum
     health: dict[str, dict[str, int]] = {}  # server -> its counters
+
+    def count(self, kind: str = "") -> Count:
+        """Return the number of events of one kind, or of all kinds."""
+        is_exact = not (self.lacks_messages and kind in ("", "message"))
+        return Count(self.counts.get(kind, 0) if kind else self.total, is_exact)
 
     def of_kind(self, kind: str) -> list[Entry]:
         """Return the entries of one kind, oldest first."""

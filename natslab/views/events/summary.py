@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from natslab._util.text import format_int, join_names, pluralize
+from natslab._util.text import join_names
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name
 from natslab.views._contract import Table, describe_outage
+from natslab.views._counts import Count
 from natslab.views.events.state import KINDS, Entry, State
 from natslab.views.events.text import format_detail, format_entry, format_sentence, importance_of
 
@@ -20,9 +21,9 @@ def visible_entries(state: State) -> list[Entry]:
     return state.entries[-MAX_ROWS:]
 
 
-def count_older(state: State) -> int:
+def count_older(state: State) -> Count:
     """Return the number of events that happened before the visible entries."""
-    return state.total - sum(e.count for e in visible_entries(state))
+    return Count(state.total - sum(e.count for e in visible_entries(state)), not state.lacks_messages)
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -65,11 +66,11 @@ def _describe_cause(entry: Entry) -> str:
 
 def _describe_counts(state: State) -> str:
     """Return a sentence with the total number of events and, if it fits, the counts per kind."""
-    if state.total == 1:
+    if state.count() == Count(1):
         return "There has been one event so far."
     counts = sorted(state.counts.items(), key=lambda c: (-c[1], list(KINDS).index(c[0])))
-    parts = [f"{format_int(n)} about {KINDS[kind]}" for kind, n in counts]
-    total = f"{pluralize(state.total, 'event')} so far"
+    parts = [f"{state.count(kind).format()} about {KINDS[kind]}" for kind, _ in counts]
+    total = f"{state.count().format('event').capitalize()} so far"
     note = f"{total}: {', '.join(parts[:5])}{', and more' if len(parts) > 5 else ''}."
     return note if len(note) <= NOTE else f"{total}."
 
@@ -93,8 +94,8 @@ def table(state: State) -> Table:
             )
             result.keys.append("nothing/")
         return result
-    if count_older(state):
-        result.rows.append(["", "", f"{format_int(count_older(state))} earlier"])
+    if count_older(state).n:
+        result.rows.append(["", "", f"{count_older(state).format()} earlier"])
         result.keys.append("more/")
     for entry in shown:
         guess = "≈ " if entry.is_inferred else ""
@@ -102,8 +103,8 @@ def table(state: State) -> Table:
             [entry.kind, sanitize_text(", ".join(entry.places)), sanitize_text(guess + format_entry(entry))]
         )
         result.keys.append(entry_key(entry))
-    counts = ", ".join(f"{KINDS[kind]} {format_int(n)}" for kind, n in sorted(state.counts.items()))
-    result.rows.append(["all", "", f"{format_int(state.total)}: {counts}"])
+    counts = ", ".join(f"{KINDS[kind]} {state.count(kind).format()}" for kind in sorted(state.counts))
+    result.rows.append(["all", "", f"{state.count().format()}: {counts}"])
     result.keys.append("total/")
     return result
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import short_name
+from natslab.views._counts import Count
 from natslab.views.events.state import Entry
 
 Run = tuple[str, str]
@@ -71,7 +72,8 @@ def _names_run(
 
 def _format_repeats(entry: Entry) -> str:
     """Return e.g. ", 7 times in all" if an entry has more events than names; otherwise ""."""
-    return f", {format_int(entry.count)} times in all" if entry.count > entry.affected.n else ""
+    count = Count(entry.count, entry.is_count_exact)
+    return f", {count.format()} times in all" if entry.count > entry.affected.n else ""
 
 
 def _is_or_are(entry: Entry) -> str:
