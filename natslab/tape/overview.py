@@ -91,6 +91,7 @@ class Overview(msgspec.Struct, omit_defaults=True):
     checked: list[str] = []  # the invariants that the findings cover
     unchecked: list[str] = []  # what could not be checked with these credentials or in time, and why
     unreached: list[str] = []  # linked servers whose reports are out of the system account's reach
+    leaderless: list[str] = []  # the streams that no leader has reported, even if only for a moment
 
     @property
     def problems(self) -> list[Finding]:

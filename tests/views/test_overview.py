@@ -2,10 +2,12 @@
 
 import pytest
 
+from natslab.runtime.lab import Lab
 from natslab.tape.overview import Bar, Cost, Evidence, Finding, Node, Overview
 from natslab.views import overview
 from natslab.views.overview.summary import coverage, headline
-from tests.views.pictures import simple_marks
+from tests.kit.wording import mentions
+from tests.views.pictures import check, simple_marks
 from tests.views.replay import Replay
 
 CLUSTER = [Node(name, "C1", "2.15.1", clients=2, leads=1) for name in ("n1", "n2", "n3")]
@@ -140,3 +142,25 @@ def test_simple_level_keeps_the_most_urgent_findings():
     replay = shown(findings=[finding(name) for name in "abc"])
     marks = simple_marks(replay.view, replay.state)
     assert {"finding/2", "more", "omission"} <= marks.keys() and "finding/3" not in marks
+
+
+@pytest.mark.slow
+@pytest.mark.live_pictures
+def test_a_stream_without_a_leader_is_named_before_it_becomes_a_finding(wait_for):
+    with Lab.up(servers=3) as lab:
+        lab.run("stream add ORDERS --subjects orders --replicas 3 --defaults")
+        view = lab.view("overview")
+        wait_for(lambda: view.state.overview.counts["streams"] == 1)
+        assert not mentions(view.describe(), "ORDERS")
+        leader = lab.leader("ORDERS")
+        for name in (next(name for name in lab.servers if name != leader), leader):
+            lab.server(name).kill()
+        wait_for(lambda: mentions(view.describe(), "ORDERS"), 8)
+        assert not view.state.overview.problems
+        check(overview, view.state)
+
+
+def test_a_stream_without_a_leader_is_no_clean_result():
+    replay = shown(all_servers=True, counts={"streams": 1}, leaderless=["ORDERS"])
+    assert mentions(overview.describe(replay.state)[0], "ORDERS")
+    assert not any(mark.key == "rest/tick" for mark in overview.draw(replay.state).marks)

@@ -260,6 +260,7 @@ def build_overview(now: PollResult, findings: list[Finding]) -> Overview:
         all_servers=bool(now.varz) and not now.unreached,
         all_connections="connections" in now.seen and not now.connections_hidden,
         unreached=coverage.list_unreached(now),
+        leaderless=sorted(key.stream for key in now.missing),
         complete=now.complete and not now.connections_cut,
         checked=coverage.list_checked(now),
         unchecked=coverage.list_unchecked(now) if now.seen else [],

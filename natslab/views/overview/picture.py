@@ -113,7 +113,9 @@ def _draw_totals(scene: Scene, overview: Overview, top: float) -> float:
     """Add the counts of servers, streams and so on that were examined to `scene`; return the y below."""
     pen, y = Pen("rest"), top + 32
     # The streams and clients of a server that is not responding are missing, or were not checked.
-    is_conclusive = overview.is_conclusive and all(node.up for node in overview.servers)
+    is_conclusive = (
+        overview.is_conclusive and not overview.leaderless and all(node.up for node in overview.servers)
+    )
     if is_conclusive:
         pen.circle("disc", 34, y - 5, 9, "fill ink")
         pen.path("tick", translate_path("M-4 0L-1 3L4 -3", 34, y - 5), "edge ground none round", 1.75)

@@ -6,6 +6,7 @@ from natslab._util.text import format_int, spell_number
 from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import Table, describe_outage
+from natslab.views._counts import list_some
 from natslab.views._findings import format_rule
 from natslab.views._notes import fill_note
 from natslab.views.overview.state import MAX_LISTED, MAX_ROWS, State
@@ -17,14 +18,22 @@ COLUMNS = ["Name", "Kind", "Finding", "To investigate"]
 _UNSEEN = ("no meta leader", "route down", "gateway down", "separate systems")
 
 
+def _describe_servers(overview: Overview) -> str:
+    """Return a sentence on whether the servers are up, followed by a space; "" if that is unknown."""
+    if down := sum(not node.up for node in overview.servers):
+        return "One server is not responding. " if down == 1 else "Several servers are not responding. "
+    if (
+        overview.all_servers
+        and not overview.unreached
+        and not any(f.rule in _UNSEEN for f in overview.problems)
+    ):
+        return "The server is up. " if len(overview.servers) == 1 else "All servers are up. "
+    return ""
+
+
 def headline(overview: Overview) -> str:
     """Return one or two sentences on whether the servers are up and which problem is most urgent."""
-    findings, down = overview.problems, sum(not node.up for node in overview.servers)
-    servers = ""
-    if down:
-        servers = "One server is not responding. " if down == 1 else "Several servers are not responding. "
-    elif overview.all_servers and not overview.unreached and not any(f.rule in _UNSEEN for f in findings):
-        servers = "The server is up. " if len(overview.servers) == 1 else "All servers are up. "
+    findings, servers = overview.problems, _describe_servers(overview)
     if not findings:
         return servers + _describe_no_problems(overview)
     first, count = short_name(findings[0].name, 24), spell_number(len(findings))
@@ -66,12 +75,24 @@ def describe(state: State) -> tuple[str, str]:
     if (overview := state.current) is None or not overview.servers:
         return describe_outage(state) or "No server has reported yet, so nothing could be checked.", ""
     notes = ["Only findings that match your filter are shown."] if state.of else []
+    sentence, leaderless = headline(overview), _describe_leaderless(overview)
+    if leaderless and not overview.problems:  # a finding waits for longer than an election takes
+        sentence = first_fitting(_describe_servers(overview) + leaderless, leaderless)
+    elif leaderless:
+        notes.append(leaderless)
     if not state.detail:
         notes += [
             f"No longer reported: {short_name(f.name, 24)} ({format_rule(f.rule)})." for f in state.resolved
         ]
         notes += [f"{short_name(f.name, 24)}: {sanitize_text(f.sentence)}" for f in state.findings[:2]]
-    return headline(overview), fill_note(state, notes)
+    return sentence, fill_note(state, notes)
+
+
+def _describe_leaderless(overview: Overview) -> str:
+    """Return a sentence that names the streams without a responding leader; "" if there are none."""
+    names = [short_name(name, 24) for name in overview.leaderless]
+    subject = f"Streams {list_some(names, 2)} have" if names[1:] else f"Stream {''.join(names)} has"
+    return f"{subject} no responding leader." if names else ""
 
 
 def finding_cells(finding: Finding) -> list[str]:
