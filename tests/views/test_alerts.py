@@ -5,7 +5,7 @@ from natslab.tape.event import Link, Mark
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import alerts
 from natslab.views.alerts.state import MAX_EPISODES, MAX_POINTS
-from tests.views.pictures import simple_marks
+from tests.views.pictures import keyed, simple_marks
 from tests.views.replay import Replay
 
 
@@ -23,21 +23,32 @@ def test_without_rules_it_offers_to_start_them_and_ignores_faults():
     assert replay.controls == ["natslab metrics"] and not replay.state.faults
 
 
-def test_an_alert_is_pending_then_fires_then_clears_its_marked_fault():
+def test_an_alert_is_pending_then_fires_then_clears():
     replay = evaluate(Replay(alerts), 10)
     assert "rule/storage/peak" in replay.check()
     replay.add(Mark(what="fault", text="disk full"), Mark(what="fault", text="%natslab kill n1"), after=0.5)
     assert "rule/storage/held" in evaluate(replay, 90).check() and not replay.state.fired
     marks = evaluate(replay, 95, ["n1"], after=2).check("storage")
-    assert replay.state.firing == ["storage"] and marks["fault/0"].light == ["rule/storage"]
+    assert replay.state.firing == ["storage"] and "fault/0" in marks
     assert "rule/storage/0/cleared" in " ".join(evaluate(replay, 20).check("storage"))
-    (episode,), (fault,) = replay.state.rows["storage"].episodes, replay.state.faults
-    assert (episode.cause, episode.ended) == (fault.began, fault.ended)
     assert (replay.state.firing, replay.state.fired, replay.state.rows["storage"].peak) == (
         [],
         ["storage"],
         95,
     )
+
+
+def test_an_alert_is_not_put_down_to_a_fault():
+    def fire(*faults):
+        replay = evaluate(Replay(alerts, servers=("n1", "n2"))).add(*faults)
+        evaluate(evaluate(replay, 90, after=30), 95, ["n1"], after=2)
+        return replay, keyed(alerts.draw(evaluate(replay, 20).state))
+
+    _, alone = fire()
+    replay, marks = fire(Link(a="n1", b="n2", state="delayed"), Mark(what="fault", text="billing hangs"))
+    assert marks["rule/storage/after"] == alone["rule/storage/after"]
+    assert not (marks["fault/0"].light or marks["fault/1"].light)
+    assert [fault.ended for fault in replay.state.faults] == [None, None]
 
 
 def test_axis_starts_shortly_before_the_incident():

@@ -1,4 +1,4 @@
-"""The alerts view: which fault triggered which alert, how long that took, and whether it cleared.
+"""The alerts view: which alerts fired and whether they cleared, on one time axis with the faults.
 
 For lessons:
 

@@ -25,15 +25,17 @@ _VALUE, _THRESHOLD = "edge ink2", "edge ink3 dots"
 class _Axis:
     """The time axis up to the last evaluation, drawn between the x values `left` and `right`.
 
-    It starts shortly before the first incident of the rules shown, or at the first evaluation without one.
+    It starts shortly before the first episode of the rules shown, or before the newest fault that was active
+    then. Without an episode, it starts at the first evaluation.
     """
 
     def __init__(self, state: State) -> None:
         self.wide = state.width == WIDTH
         self.left, self.right = (212, 644) if self.wide else (168, 350)
         self.edge = state.width - 24
-        starts = [episode.cause or episode.began for row in state.rows.values() for episode in row.episodes]
-        start = min(starts, default=state.first)
+        start = min((each.began for row in state.rows.values() for each in row.episodes), default=state.first)
+        active = (fault.began for fault in state.faults if fault.began <= start <= (fault.ended or start))
+        start = max(active, default=start)
         self.first, self.last = max(state.first, start - (state.last - start) / 5), state.last
 
     def x(self, t: float | None) -> float:
@@ -98,21 +100,19 @@ def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
 
 
 def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
-    """Return a labelled band for each fault; hovering over it highlights the rules that it triggered."""
+    """Return a labelled line for each fault, and a band for as long as it is known to have lasted."""
     marks: list[Mark] = []
     starts = [*(axis.x(fault.began) for fault in state.faults), axis.right + 24]
     for i, fault in enumerate(state.faults):
         if fault.ended is not None and fault.ended < axis.first:
             continue
         pen, x = Pen(f"fault/{i}"), starts[i]
-        pen.rect("band", x, HEAD + 10, max(0, axis.x(fault.ended) - x), bottom - HEAD - 10, "fill panel")
+        if fault.of:
+            pen.rect("band", x, HEAD + 10, max(0, axis.x(fault.ended) - x), bottom - HEAD - 10, "fill panel")
         pen.path("line", f"M{x} {HEAD + 10}V{bottom}", "edge ink2", 1.5)
         if (max_width := min(starts[i + 1 :]) - x - 8) >= 30:
             pen.label("words", x, HEAD, fault.words, "t11 w6", max_width=max_width)
-        triggered = [
-            name for name, row in state.rows.items() if any(e.cause == fault.began for e in row.episodes)
-        ]
-        marks.append(pen.group(fault.words, light=[f"rule/{name}" for name in triggered]))
+        marks.append(pen.group(fault.words))
     return marks
 
 
@@ -164,7 +164,7 @@ def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
             held = f"pending {held}"
         pen.label("held", axis.edge, -4, held, "t12 num end")
         return
-    after = format_elapsed(episode.fired - (episode.cause or episode.began))
+    after = format_elapsed(episode.fired - episode.began)
     pen.label("after", axis.edge - (60 if axis.wide else 0), -4, after, "t13 w6 num end")
     if axis.wide:
         pen.label("for", axis.edge, -4, format_elapsed(end - episode.fired), "t13 num end")

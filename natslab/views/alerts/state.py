@@ -18,7 +18,6 @@ class Episode(msgspec.Struct):
     """A period in which a rule's value was above its threshold; all fields are tape times."""
 
     began: float
-    cause: float | None = None  # start time of the newest active fault when it began
     fired: float | None = None
     ended: float | None = None
 
@@ -47,7 +46,7 @@ class Row(msgspec.Struct):
 class Fault(msgspec.Struct):
     """A fault of the server or link `of`, labelled `words`.
 
-    If `of` is "", a user marked the fault; it ends when its alert clears or the next one is marked.
+    If `of` is "", a user marked the fault, and its end is unknown; `ended` is when the next was marked.
     """
 
     of: str
@@ -97,7 +96,7 @@ def fold(state: State, event: Event) -> None:
             if reading.name in state.thresholds:
                 _apply_threshold(row, state.thresholds[reading.name], event.t)
             _add_point(row, event.t)
-            _update_episode(state, row, event.t)
+            _update_episode(row, event.t)
     elif isinstance(event, Snap) and event.what == "overview" and state.is_attached:
         state.problems = [finding.name for finding in msgspec.convert(event.data, Overview).problems]
     elif not state.rows:
@@ -158,15 +157,15 @@ def _add_point(row: Row, t: float) -> None:
         del points[min(range(1, MAX_POINTS), key=area)]
 
 
-def _update_episode(state: State, row: Row, t: float) -> None:
-    """Start, fire or end a row's episode from its reading; a cleared alert ends its user-marked fault.
+def _update_episode(row: Row, t: float) -> None:
+    """Start, fire or end a row's episode from its reading.
 
     At MAX_EPISODES the oldest is dropped, preferably one that never fired.
     """
     current = row.lasting
     if row.reading.value > row.reading.threshold:
         if current is None:
-            current = Episode(t, max((f.began for f in state.faults if f.ended is None), default=None))
+            current = Episode(t)
             if len(row.episodes) >= MAX_EPISODES:
                 row.episodes.remove(min(row.episodes, key=lambda episode: episode.fired is not None))
             row.episodes.append(current)
@@ -176,10 +175,3 @@ def _update_episode(state: State, row: Row, t: float) -> None:
     elif current is not None:
         current.ended = t
         row.times_cleared += current.fired is not None
-        for fault in state.faults:
-            if current.fired is not None and (fault.of, fault.began, fault.ended) == (
-                "",
-                current.cause,
-                None,
-            ):
-                fault.ended = t
