@@ -96,6 +96,7 @@ def test_quorum_is_lost_and_regained(three: Trio) -> None:
     three.lab.server(second).freeze()
     assert not three.publish(leader, timeout=1.0)
     assert not any(side.has_quorum for side in analysis.find_partitions(three.state, three.group))
+    assert {row[0] for row in three.view.table().rows if "last known" in row[1]} == {first, second}
     three.until(lambda: len(analysis.uncommitted_entries(three.group)) == 1)
     three.until(lambda: any(line.what == "timeout" for line in three.group.story))
     check(raft, three.state)

@@ -453,11 +453,12 @@ def table(state: State) -> Table:
         member = group.members.get(name) or Member(name=name)
         first, end = analysis.divergent_range(state, group, member)
         first, end = (first, end) if first else analysis.uncommitted_range(member)
+        role = format_role(state, group, member) + ", last known state" * (not is_up(state, name))
         reachable = reachable_peers(state, group, name)
         matched = match_index(group, name, state.now)
         rows.append([
             name,
-            format_role(state, group, member),
+            role,
             format_int(member.term) if member.term else "-",
             format_int(member.log.last),
             format_int(member.commit),
