@@ -39,5 +39,6 @@ class CoreContext(ClusterContext):
     mappings: dict[str, dict[str, list[tuple[str, int]]]] = {}  # server -> source -> destinations and weights
     imports: list[tuple[str, str, str]] = []  # the importing account, its pattern, and the exporter
     client_accounts: dict[str, str] = {}
+    account_aliases: dict[str, str] = {}  # a leafnode's account -> its other name on the hub
     unread: dict[str, dict[str, int]] = {}  # frozen server -> "subject client" -> the messages sent to it
     instances: dict[str, bool] = {}  # of services, by id

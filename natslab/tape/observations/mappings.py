@@ -36,7 +36,8 @@ def parse_mappings(mappings: dict[str, Any], cluster: str) -> Rules:
 
 
 def on_mappings(context: Context, event: Snap) -> Iterator[Observation]:
-    """Observe a new or changed mapping, unless another server has reported it already."""
+    """Observe a new or changed mapping, unless another server has reported it already; record aliases."""
+    context.account_aliases = dict(event.data.get("aliases") or {})
     rules = parse_mappings(event.data.get("mappings") or {}, context.clusters.get(event.place, ""))
     rules = dict(list(rules.items())[:MAX_ENTRIES])
     for source, destinations in rules.items():

@@ -107,7 +107,8 @@ def on_server(context: Context, event: Server) -> Iterator[Observation]:
 def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
     """Record a client's account."""
     if event.account or event.state == "open":
-        remember(context.client_accounts, event.client, event.account)
+        account = context.account_aliases.get(event.account, event.account)
+        remember(context.client_accounts, event.client, account)
     yield from ()
 
 
@@ -211,6 +212,8 @@ def _add_cause_of_miss(context: Context, message: Message, observation: Observat
     account = context.client_accounts.get(message.client, "")
     if any(matches(source, message.subject) for rules in context.mappings.values() for source in rules):
         return  # only its trace has the subject by which it was routed
+    if any(origin == account and matches(pattern, message.subject) for _, pattern, origin in context.imports):
+        return  # it may have entered another account
     undelivered = misses.Undelivered(message.client, account, message.subject, message.t, message.t)
     miss = misses.explain_miss(undelivered, interests)
     if miss and miss.topic == "ended" and miss.interest:

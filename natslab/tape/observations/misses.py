@@ -88,13 +88,17 @@ def explain_miss(
     if has_empty_token(subject):
         cause = "A subject with an empty token is invalid, and matches no subscription."
         return Miss("invalid subject", cause, "its subject has an empty token")
-    if subject.startswith(_INTERNAL) or any(hop.step in ("export", "import") for hop in message.hops):
+    if subject.startswith(_INTERNAL):
         return None
+    if any(map(_enters_other_account, message.hops)):
+        return _explain_withheld(message)
     plain = [each for each in interests if not each.pattern.startswith(_INTERNAL)]
-    own = [each for each in plain if not message.account or each.account in ("", message.account)]
+    # The two ends of a leafnode connection may have different names for one account.
+    names = {"", message.account, *(hop.account for hop in message.hops if hop.step == "in")}
+    own = [each for each in plain if not message.account or each.account in names]
     matching = [each for each in own if matches(each.pattern, subject)]
     if live := [each for each in matching if _is_live(each, message)]:
-        return _explain_skipped(message, live)
+        return _explain_withheld(message) or _explain_skipped(message, live)
     listening = [each for each in own if _is_live(each, message)]
     renamed = None
     if subject != message.subject:
@@ -116,6 +120,15 @@ def explain_miss(
     )
 
 
+def _enters_other_account(hop: Hop) -> bool:
+    """Return whether a step leads into another account.
+
+    On the way to a leafnode, a trace has no step for an import. Its egress then names the other account.
+    """
+    is_to_leafnode = (hop.step, hop.via) == ("egress", "leafnode")
+    return hop.step in ("export", "import") or (is_to_leafnode and bool(hop.account))
+
+
 def _is_superseded(interest: Interest, near_miss: Miss, message: Undelivered) -> bool:
     """Return whether an ended subscription says less than a near miss: it was a tap, or that came later."""
     is_older = near_miss.interest is not None and interest.closed < near_miss.interest.opened
@@ -126,13 +139,18 @@ def _is_live(interest: Interest, message: Undelivered) -> bool:
     return interest.opened < message.n < interest.closed and not interest.reached_limit
 
 
-def _explain_skipped(message: Undelivered, live: list[Interest]) -> Miss | None:
-    """Return why the server passed over these matching subscriptions; None if there is no sign."""
+def _explain_withheld(message: Undelivered) -> Miss | None:
+    """Return the reason that the trace gives for not delivering the message; None if it has none."""
     if error := next((hop.error for hop in message.hops if hop.step == "egress" and hop.error), ""):
         if "no echo" in error:
             cause = "The server skipped the publisher’s own subscription, because that connection has turned "
             return Miss("no echo", cause + "echo off.", "its publisher has turned echo off")
         return Miss("withheld", f"The server’s trace reports “{clip(error, 120)}”.", "the server withheld it")
+    return None
+
+
+def _explain_skipped(message: Undelivered, live: list[Interest]) -> Miss | None:
+    """Return why the server passed over these matching subscriptions; None if there is no sign."""
     if denied := next((each for each in reversed(live) if each.is_denied), None):
         name = clip(denied.client)
         cause = f"The server had refused the subscription of {name}."

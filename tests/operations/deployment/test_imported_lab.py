@@ -190,6 +190,43 @@ def test_compose_cluster_survives_its_leader_and_runs_programs(write, start):
     wait_until(lambda: lab.run("stream info ORDERS").state.messages == 1)
 
 
+def test_an_account_behind_a_leafnode_is_not_blamed_for_a_miss(write, start):
+    denied = "permissions: {subscribe: {deny: [news.secret, own.secret]}}"
+    guest = f"{{user: guest, password: {SECRET}, {denied}}}"
+    remote = f'{{url: "nats://clerk:{SECRET}@hub", account: EDGE}}'
+    hub = f"""
+        leafnodes {{ port: 7422 }}
+        accounts {{
+          SHOP {{ users: [{{user: till, password: {SECRET}}}], exports: [{{stream: "news.>"}}] }}
+          BILLING {{
+            users: [{{user: clerk, password: {SECRET}}}]
+            imports: [{{stream: {{account: SHOP, subject: "news.>"}}}}]
+          }}
+        }}
+    """
+    leaf = f"accounts {{ EDGE {{ users: [{guest}] }} }}\nleafnodes {{ remotes: [{remote}] }}"
+    lab = start(write("hub.conf", hub), write("leaf.conf", leaf))
+
+    def explain(subject):
+        said = [lab.view(name, subject).describe() for name in ("routing", "journey")]
+        return [*said, lab.run(f"natslab why {subject}").text()]
+
+    # Imported from SHOP, or published in the account that the leafnode calls EDGE.
+    for topic, user in (("news", "till"), ("own", "clerk")):
+        job = lab.run(f"sub '{topic}.*' --on leaf --user guest --as guest")
+        wait_until(lambda: lab.run(f"pub {topic}.open x --on hub --user {user}") and job.messages)  # noqa: B023
+        lab.run(f"pub {topic}.secret x --on hub --user {user}")
+        wait_until(lambda: lab.view("routing", f"{topic}.secret").state.last)  # noqa: B023
+        routing, journey, why = explain(f"{topic}.secret")
+        assert "denies" in routing and "denies" in why
+        assert not any("account" in text for text in (routing, journey, why))
+        job.stop()
+
+    lab.run("sub late --on leaf --user guest --as reader").stop()
+    lab.run("pub late x --on hub --user clerk")
+    assert "reader" in explain("late")[2]
+
+
 def test_leafnode_cluster_and_gateways_are_separate_systems(write, start):
     def member(name, cluster, peer, more):
         routes = f'routes: ["nats://{peer}:6222"]'
