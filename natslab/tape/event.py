@@ -486,7 +486,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         that direction.
     traffic: the counters of an attached NATS, whose connz lists only connections that fell behind. `grown` is
         a flat list of cid, sid, messages, cid, ... within `seconds` (0: since each began); `left_out` counts
-        the subscriptions that are not tracked.
+        the subscriptions that are not tracked. partial=True if that poll did not get all connections.
     disconnect: an external client that has left: its `name`, `in_msgs`, `out_msgs`, and `since` when.
     connect failed: the `error` with which the first connect of `client` failed at a server, before any login.
     login: a login attempt whose outcome differs from that user's last, or its first success in an

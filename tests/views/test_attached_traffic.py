@@ -9,7 +9,7 @@ import pytest
 
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.operations.survey import clients, traces
+from natslab.operations.survey import clients, connections, traces
 from natslab.runtime.session import current_session
 from natslab.tape.event import Conn, Pub, Sub
 from natslab.views._contract import load_view
@@ -101,7 +101,7 @@ def test_views_show_the_counters_of_all_clients(shop, logins):
     assert "Violation" not in shop.log()
 
 
-def test_services_and_requests_views_count_replies(shop, snapshot):
+def test_services_and_requests_views_count_replies(shop, snapshot, monkeypatch):
     async def serve():
         service = await nats.micro.add_service(await shop.connect("pricer"), name="prices", version="1.0.0")
         await service.add_endpoint(name="get", handler=lambda request: request.respond(b"1"))
@@ -118,6 +118,13 @@ def test_services_and_requests_views_count_replies(shop, snapshot):
     assert list(totals(attached.view("requests")))[1::2] == ["pricer", "legacy"]
     assert totals(attached.view("requests")) == snapshot
     assert mentions(attached.view("events").text(), "2 clients", "e1")
+    check_all_views(attached)
+
+    assert "at least" not in attached.view("requests").text()
+    monkeypatch.setattr(connections, "MAX_CONNECTIONS", 1)
+    attached.refresh()
+    assert "at least 1 client" in attached.view("requests").describe()
+    assert all("lower bounds" in attached.view(name).describe() for name in ("routing", "queue"))
     check_all_views(attached)
 
 

@@ -5,7 +5,22 @@ import pytest
 from natslab._util.text import format_int
 from natslab.drawing.scene import Text, walk
 from natslab.tape import counters
-from natslab.tape.event import Ack, Conn, Drop, End, Hop, Leader, Link, Many, Pub, Recv, Server, Snap, Sub
+from natslab.tape.event import (
+    SENT,
+    Ack,
+    Conn,
+    Drop,
+    End,
+    Hop,
+    Leader,
+    Link,
+    Many,
+    Pub,
+    Recv,
+    Server,
+    Snap,
+    Sub,
+)
 from natslab.tape.measurements import Reading
 from natslab.tape.overview import Evidence, Finding, Node, Overview
 from natslab.views import (
@@ -166,6 +181,23 @@ def test_topology_counts_every_server_and_client():
     run.add(*(Conn(client=f"c{n}", no=n + 1, place=f"n{n % 70}", account="AB"[n % 2]) for n in range(2001)))
     assert mentions(headline(run), 70, format_int(2001)) and run.rows[-1][3] == format_int(2001)
     assert drawn(run)["acct/A"].state == {"clients": 1001}
+
+
+@pytest.mark.parametrize("view", [topology, requests])
+def test_a_servers_report_does_not_go_through_the_clients_of_other_servers(view):
+    class Unlistable(dict):
+        __iter__ = values = items = None
+
+    run = Replay(view, servers=("n1", "n2"), is_attached=True)
+    run.add(*(Conn(client=f"c{n}", cid=n, place=f"n{n}") for n in (1, 2)))
+    owner = run.state if view is topology else run.state.traffic
+    clients = owner.clients = Unlistable(owner.clients)
+    run.snap("connz", {"connections": [{"client": "c1"}]}).snap("connz", {"connections": []})
+    run.snap("traffic", {"seconds": 1, "grown": [1, SENT, 5, 2, SENT, 7], "left_out": 0})
+    if view is topology:
+        assert "c1" not in clients and "c2" in clients
+    else:
+        assert clients["c1"].meters[SENT].total == 5 and not clients["c2"].meters
 
 
 def test_topology_forgets_departed_servers_and_links():

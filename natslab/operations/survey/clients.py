@@ -177,6 +177,7 @@ class ClientEvents:
         self._report_times[server] = poll.connz_times[server]
         seconds = round(poll.connz_times[server] - before, 3) if before else 0
         data = {"seconds": seconds, "grown": grown, "left_out": left_out}
+        data |= {"partial": True} if poll.connections_hidden else {}
         self._emit(Snap, server, what="traffic", data=data)
 
     def _update_subscriptions(self, client: _Client, entry: Entry, home: str) -> tuple[dict[int, int], int]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark, Scene
-from natslab.drawing.text import sanitize_text
+from natslab.drawing.text import join_note, sanitize_text
 from natslab.views._contract import Table, ViewState, blank_scene
 from natslab.views._traffic.state import Client, Meter, Traffic
 
@@ -18,6 +18,7 @@ UNREPORTED = (
     "No server has reported its connections.",
     "To see what these credentials can access: %natslab view overview",
 )
+PARTIAL = "Not all connections were read, so the counts are lower bounds."
 STALE_AFTER = 10.0  # seconds after which a report's age is shown
 MAX_SEGMENTS = 8  # per bar
 
@@ -111,7 +112,8 @@ class Chart:
     @property
     def summary(self) -> tuple[str, str]:
         """The headline and the note, or UNREPORTED if no server has reported yet."""
-        return (self.sentence, self.note) if self.traffic.seconds else UNREPORTED
+        note = self.note if self.traffic.is_complete else join_note([PARTIAL, self.note])
+        return (self.sentence, note) if self.traffic.seconds else UNREPORTED
 
     def to_scene(self, state: ViewState, view: str, title: str) -> Scene:
         """Return a complete scene that shows only this chart."""
@@ -190,7 +192,7 @@ class Chart:
     def _footer_lines(self, now: float) -> list[str]:
         """Return the footer's lines: what the bars measure, with the report's age if it is old.
 
-        A second line counts the untracked subscriptions, if there are any.
+        Further lines say if connections are missing, and count any untracked subscriptions.
         """
         window, left_out = self.traffic.window, sum(self.traffic.left_out.values())
         bars = (
@@ -200,6 +202,7 @@ class Chart:
         )
         age = now - self.traffic.t
         lines = [f"{bars}." + f" Reported {format_elapsed(age, hours=True)} ago." * (age > STALE_AFTER)]
+        lines += [PARTIAL] * (not self.traffic.is_complete)
         return lines + [f"Too many subscriptions to track: {format_int(left_out)} not shown."] * bool(
             left_out
         )

@@ -35,6 +35,8 @@ class Traffic(msgspec.Struct):
     """The message counters of all connections of an attached NATS."""
 
     clients: dict[str, Client] = {}
+    labels: dict[str, dict[int, str]] = {}  # server -> cid -> label
+    is_complete: bool = True  # False if the latest poll did not get all connections
     seconds: dict[str, float] = {}  # server -> time between its last two reports; 0 after its first
     left_out: dict[str, int] = {}  # server -> number of untracked subscriptions
     t: float = 0.0  # tape time of the latest report
@@ -44,10 +46,12 @@ class Traffic(msgspec.Struct):
 
         When a server is no longer up, remove its entries from `seconds` and `left_out`.
         """
-        if isinstance(event, Conn) and event.state == "open":
-            self.clients[event.client] = Client(event.client, event.place, event.cid, event.account, {})
-        elif isinstance(event, Conn):
-            self.clients.pop(event.client, None)
+        if isinstance(event, Conn):
+            if former := self.clients.pop(event.client, None):
+                self._unlist(former)
+            if event.state == "open":
+                self.clients[event.client] = Client(event.client, event.place, event.cid, event.account, {})
+                self.labels.setdefault(event.place, {})[event.cid] = event.client
         elif isinstance(event, Sub) and (client := self.clients.get(event.client)):
             if event.state == "open":
                 client.meters[event.sid] = Meter(event.subject, event.queue)
@@ -59,11 +63,17 @@ class Traffic(msgspec.Struct):
             self.seconds.pop(event.name, None)
             self.left_out.pop(event.name, None)
 
+    def _unlist(self, client: Client) -> None:
+        """Remove a client from `labels`, unless another has its cid, as after its server's restart."""
+        labels = self.labels.get(client.place, {})
+        if labels.get(client.cid) == client.label:
+            del labels[client.cid]
+
     def _apply_report(self, event: Snap) -> None:
         """Add a server's traffic report to its clients' totals, and recompute their rates (0 if not listed).
 
-        Also set `t`, and the server's entries in `seconds` and `left_out`. Unknown clients and subscriptions
-        are skipped.
+        Also set `t`, `is_complete`, and the server's entries in `seconds` and `left_out`. Unknown clients and
+        subscriptions are skipped.
         """
         seconds, deltas = float(event.data["seconds"]), event.data["grown"]
         self.t, self.seconds[event.place], self.left_out[event.place] = (
@@ -71,9 +81,8 @@ class Traffic(msgspec.Struct):
             seconds,
             event.data["left_out"],
         )
-        by_cid = {
-            client.cid: client.meters for client in self.clients.values() if client.place == event.place
-        }
+        self.is_complete = not event.data.get("partial")
+        by_cid = {cid: self.clients[label].meters for cid, label in self.labels.get(event.place, {}).items()}
         for meters in by_cid.values():
             for counter in meters.values():
                 counter.rate = 0.0

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from natslab._util.text import pluralize
 from natslab.tape.event import INBOXES, SENT
+from natslab.views._counts import Count
 from natslab.views._traffic.chart import Chart, Section, format_location, group_rows
 from natslab.views.requests.state import State
 
@@ -17,7 +17,9 @@ def build_chart(state: State) -> Chart:
     ]
     answered = [(c, c.meters[INBOXES]) for c in requesters if c.meters[INBOXES].total]
     unanswered = [(c, c.meters[SENT]) for c in requesters if SENT in c.meters and not c.meters[INBOXES].total]
-    got, none = pluralize(len(answered), "client"), pluralize(len(unanswered), "client")
+    got, none = (
+        Count(len(each), state.traffic.is_complete).format("client") for each in (answered, unanswered)
+    )
     sections = [
         Section(
             f"Received on the inboxes of {got}",
@@ -33,12 +35,15 @@ def build_chart(state: State) -> Chart:
     clauses = [f"{got} received replies"] * bool(answered) + [f"{none} received no replies"] * bool(
         unanswered
     )
-    sentence = f"Requests are only counted on this system: {'; '.join(clauses) or 'no replies so far'}."
+    nothing = "no replies so far" if state.traffic.is_complete else "no replies were seen"
+    sentence = f"Requests are only counted on this system: {'; '.join(clauses) or nothing}."
     note = (
         "Inboxes also receive JetStream deliveries. For responders and their latency: %natslab view services"
     )
     if state.of and not requesters:
         sentence = "Requests are only counted on this system, and no client with that name has an inbox."
+        if not state.traffic.is_complete:
+            sentence = "Requests are only counted on this system, and no inbox was seen for that name."
         note = (
             "Counters show which clients receive replies, not the request subjects, so filter by client name."
         )

@@ -101,6 +101,7 @@ def _handle_server(state: State, event: Server) -> None:
         for key in [k for k, w in state.wires.items() if event.name in (w.a, w.b) and not w.is_managed]:
             del state.wires[key]
         state.kept.pop(event.name, None)
+        state.listed.pop(event.name, None)
         removed = [each for each in state.nodes.values() if each.state == "removed"]
         if len(removed) > MAX_REMOVED:
             del state.nodes[min(removed, key=lambda each: each.since).name]
@@ -301,9 +302,11 @@ def _apply_connz(state: State, event: Snap) -> None:
         if client is not None and client.place == event.place:
             client.listed = True
         listed.add(label)
-    for label, client in list(state.clients.items()):
-        if client.place == event.place and client.listed and label not in listed and not client.lost:
+    for label in state.listed.get(event.place, ()):
+        client = state.clients.get(label)
+        if client and client.place == event.place and client.listed and not (label in listed or client.lost):
             del state.clients[label]
+    state.listed[event.place] = sorted(listed)
 
 
 def _apply_link_report(state: State, event: Snap) -> None:

@@ -153,6 +153,7 @@ class State(ViewState, kw_only=True):
     nodes: dict[str, Node] = {}
     wires: dict[str, Wire] = {}
     clients: dict[str, Client] = {}
+    listed: dict[str, list[str]] = {}  # server -> the labels in its last connz
     meta: dict[str, Meta] = {}  # by domain
     accounts: dict[str, Account] = {}
     reports: dict[str, dict[str, list[str]]] = {}  # server -> routez | gatewayz | leafz -> peers
