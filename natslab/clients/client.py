@@ -38,6 +38,7 @@ from natslab.clients.header_block import (
     TRACE_PREFIX,
     find_refused_trace,
     parse_marker,
+    parse_omitted_size,
     strip_trace,
 )
 from natslab.clients.headers import (
@@ -366,6 +367,7 @@ class Client(LabConnection):
                         held=self.holds and reply.startswith(b"$JS.ACK."),
                         overheard=reply.startswith(b"$JS.ACK.") and self._is_observer(sub._subject),
                         marker=() if data else parse_marker(headers),
+                        omitted_size=0 if data else parse_omitted_size(headers),
                     )
                 )
             else:

@@ -12,6 +12,7 @@ TRACE_DISABLED = "trace disabled"  # the server's replacement value in a stored 
 MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024
 
 _REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d{1,18})"', re.IGNORECASE)
+_OMITTED_SIZE = re.compile(rb"\r\nNats-Msg-Size: (\d{1,18})\r\n\r\n$")
 _MARKERS = ("KV-Operation", "Nats-Marker-Reason")
 
 
@@ -44,6 +45,13 @@ def parse_marker(block: bytes | None) -> tuple[tuple[str, str], ...]:
     headers = parse_header_lines(block)
     names = (*_MARKERS, "Nats-TTL", "Nats-Rollup") if headers.keys() & _MARKERS else ()
     return tuple((name, headers[name][:100]) for name in names if name in headers)
+
+
+def parse_omitted_size(block: bytes | None) -> int:
+    """Return the bytes of payload that a consumer with headers_only has left out of a delivery; else 0."""
+    if not block or b"Nats-Last-Sequence" in block:  # a republish of headers only has that size too
+        return 0
+    return int(size[1]) if (size := _OMITTED_SIZE.search(block)) else 0
 
 
 def strip_trace(block: bytes) -> tuple[bytes, str]:

@@ -80,6 +80,7 @@ class Delivered(BaseReport, frozen=True, kw_only=True, gc=False):
     held: bool = False  # a consumer delivery that the client holds until the user acknowledges it
     overheard: bool = False  # a consumer delivery that was meant for another client
     marker: tuple[tuple[str, str], ...] = ()  # its headers, if it marks a deletion or an expiry
+    omitted_size: int = 0  # bytes of payload that a consumer with headers_only has left out
 
 
 class Stored(BaseReport, frozen=True, kw_only=True, gc=False):

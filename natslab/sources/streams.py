@@ -112,9 +112,8 @@ class StreamSource:
         self._read_tape()  # it may tell of the stream, and only their PubAcks tell of messages that are gone
         if tracked := self._streams.get(attempt.stream):
             tracked.read_files()
-            tracked.add_delivered(
-                attempt.seq, attempt.at, delivery.subject, delivery.size, dict(delivery.marker)
-            )
+            size = delivery.size or delivery.omitted_size
+            tracked.add_delivered(attempt.seq, attempt.at, delivery.subject, size, dict(delivery.marker))
 
     def note_term(self, term: Ack) -> None:
         """Record the advisory of a term as evidence. The tape lacks those of a fast consumer."""

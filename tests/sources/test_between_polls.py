@@ -105,6 +105,21 @@ def test_delivery_describes_a_message_whose_file_is_never_read():
     run(go())
 
 
+def test_delivery_of_headers_only_does_not_make_a_message_empty():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await make(js, storage="memory")
+            await stop_polling(w)
+            await js.add_consumer("S", durable_name="c", headers_only=True)
+            await js.publish("s.1", b"tea")
+            jobs = await (await w.hub.connect("a", w.fleet.login())).jetstream().pull_subscribe_bind("c", "S")
+            await jobs.fetch(1, TIMEOUT)
+            await until(lambda: w.all(Store))
+            assert [store.size for store in w.all(Store)] == [3]
+
+    run(go())
+
+
 def test_message_is_not_taken_for_unwanted_while_its_consumer_is_unannounced(monkeypatch):
     async def go():
         async with watching() as w:

@@ -17,6 +17,7 @@ from natslab.clients.header_block import (
     TRACE_PREFIX,
     parse_header_lines,
     parse_marker,
+    parse_omitted_size,
     strip_trace,
 )
 from natslab.clients.js_responses import ResponseReporter, parse_read_error
@@ -298,8 +299,12 @@ class Observer:
         fields: dict[str, Any] = {"sid": sid, "pattern": subscription.subject, "queue": subscription.queue}
         if self._received.should_report(time.time()) or message_id:
             fields |= {"subject": subject, "reply": text(frame.reply), "size": size, "status": frame.status}
-            marker = () if size else parse_marker(frame.headers)
-            self._send(records.Delivered(**self._common(), **fields, id=message_id, marker=marker))
+            if not size:
+                fields |= {
+                    "marker": parse_marker(frame.headers),
+                    "omitted_size": parse_omitted_size(frame.headers),
+                }
+            self._send(records.Delivered(**self._common(), **fields, id=message_id))
             return
         self._received.add(sid, subject, size, **fields)
         subscription.tallied += 1
