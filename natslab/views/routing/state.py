@@ -385,7 +385,8 @@ class State(ViewState, kw_only=True):
 
     def account_of(self, sub: Subscription) -> str:
         """Return the account that a subscription is in, or "" if it is not known yet."""
-        return sub.account or self.accounts.get(sub.client, "")
+        account = sub.account or self.accounts.get(sub.client, "")
+        return self.account_aliases.get(account, account)
 
     def burst_reaches(self, account: str, patterns: list[str]) -> bool:
         """Return whether a listed subject of the current burst matches `patterns` in `account`."""

@@ -355,7 +355,8 @@ class _Trace:
         self.routed = not message.error and not message.lost
         self.crossings = list_crossings(state, hops)
         self.crossed = {h.account: h.to for h in self.crossings}
-        self.origin = (hops[0].account if hops else "") or state.accounts.get(message.publisher, "")
+        origin = (hops[0].account if hops else "") or state.accounts.get(message.publisher, "")
+        self.origin = state.account_aliases.get(origin, origin)
         self.visited = {h.place for h in hops if h.place}
         self.began = hops[0].t if hops else message.t
         # The trace is complete if every server that got the message has reported.

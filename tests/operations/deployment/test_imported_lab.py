@@ -226,6 +226,12 @@ def test_an_account_behind_a_leafnode_is_not_blamed_for_a_miss(write, start):
     lab.run("pub late x --on hub --user clerk")
     assert "reader" in explain("late")[2]
 
+    lab.run("sub cut --on leaf --user guest --as waiting")
+    lab.run("natslab cut hub leaf")
+    lab.run("pub cut x --on hub --user clerk")
+    wait_until(lambda: lab.view("routing", "cut").state.last)
+    assert all("waiting" in text and "account" not in text for text in explain("cut")[:2])
+
 
 def test_leafnode_cluster_and_gateways_are_separate_systems(write, start):
     def member(name, cluster, peer, more):
