@@ -29,7 +29,7 @@ BATCH_DELAY = 0.01  # seconds for which advisories are batched before they are e
 MAX_PER_SECOND = 200  # advisories of one type, except for those that views count
 MAX_REQUEST_LENGTH = 2_000  # characters
 
-_REMOVING = re.compile(r"\.API\.(?:STREAM\.(?:PURGE|DELETE|MSG\.DELETE)|CONSUMER\.RESET)\.([^.]+)")
+_AUDITED_STREAM = re.compile(r"\.API\.(?:STREAM|CONSUMER)\.(?:(?:MSG|LEADER|PEER|DURABLE)\.)?[A-Z]+\.([^.]+)")
 #: The types of advisory, and the subjects of audited requests, that the events view counts.
 _COUNTED = re.compile(
     r"^advisory\.v1\.(?:stream|consumer|snapshot|restore|server|api_limit)_|\.(?:LEADER\.STEPDOWN|PEER\.REMOVE)"
@@ -177,8 +177,8 @@ class AdvisorySource:
             self._responses.end(tuple(str(data[key]) for key in ("stream", "consumer") if key in data), t)
 
     def _find_audited_domain(self, audit: dict[str, Any], account: str) -> dict[str, str]:
-        """Return {"domain": name} if an audit is of a removal from a stream whose name needs its domain."""
-        if (match := _REMOVING.search(str(audit["subject"]))) is None:
+        """Return {"domain": name} if an audit concerns a stream whose name needs its domain."""
+        if (match := _AUDITED_STREAM.search(str(audit["subject"]))) is None:
             return {}
         label, domain = self._fleet.topology.stream_label(account, match[1]), str(audit.get("domain", ""))
         return {} if self._acks.domains.qualify(label, domain) == label else {"domain": domain}
@@ -248,7 +248,8 @@ class AdvisorySource:
         request: Any = body[:MAX_REQUEST_LENGTH] if body is not None else None
         with contextlib.suppress(ValueError):
             decoded = load_json(body) if body and len(body) <= MAX_REQUEST_LENGTH else None
-            request = decoded if isinstance(decoded, dict) else request
+            if isinstance(decoded, dict):  # the server ignores the case of JSON keys
+                request = {key.lower(): value for key, value in decoded.items()}
         audited = {"subject": subject, "request": request, "client": label}
         return audited | ({"purged": response["purged"]} if "purged" in response else {})
 

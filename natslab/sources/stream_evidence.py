@@ -57,8 +57,7 @@ def note_consumer(ledger: StreamLedger, event: Snap, at: float, created: float) 
 def _note_request(ledger: StreamLedger, audit: Snap, at: float) -> None:
     """Record an audited request to purge the stream, or to delete a message."""
     body = audit.data["request"]
-    # The server ignores the case of JSON keys.
-    request = {key.lower(): value for key, value in body.items()} if isinstance(body, dict) else {}
+    request = body if isinstance(body, dict) else {}
     seq = int(request.get("seq") or 0)
     if ".PURGE." not in audit.data["subject"]:
         ledger.note_deletion(seq, at)

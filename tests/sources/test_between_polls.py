@@ -105,6 +105,20 @@ def test_delivery_describes_a_message_whose_file_is_never_read():
     run(go())
 
 
+def test_keys_of_a_request_count_in_any_case():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await make(js, storage="memory")
+            for subject in "s.a", "s.b", "s.a":
+                await js.publish(subject, b"")
+            await until(lambda: w.all(Store, seq=3))
+            await js._nc.request("$JS.API.STREAM.MSG.DELETE.S", b'{"Seq": 2, "No_Erase": true}', TIMEOUT)
+            await until(lambda: w.all(Drop, seq=2, why="deleted"))
+            assert w.all(Snap, what="advisory")[-1].data["request"] == {"seq": 2, "no_erase": True}
+
+    run(go())
+
+
 def test_delivery_of_headers_only_does_not_make_a_message_empty():
     async def go():
         async with watching() as w, another_program(w) as js:

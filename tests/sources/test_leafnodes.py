@@ -110,6 +110,16 @@ def test_same_named_consumers_in_two_domains_are_kept_apart(lab: Lab) -> None:
     soon(lab, check)
 
 
+def test_an_audit_names_the_domain_of_a_stream_that_shares_its_name(lab: Lab) -> None:
+    for line in "stream add TASKS --subjects {}.task", "consumer add TASKS crew --pull":
+        for domain in "hub", "edge1":
+            lab.run(f"{line.format(domain)} --defaults --js-domain {domain}")
+            lab.settle()
+    reports = [e.data for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Snap)]
+    audits = [each for each in reports if ".API.CONSUMER.CREATE.TASKS" in each.get("subject", "")]
+    assert [audit.get("domain") for audit in audits] == [None, "edge1"]
+
+
 def test_a_purge_in_one_domain_leaves_the_same_named_stream_of_another_alone(lab: Lab) -> None:
     for domain in "hub", "edge1":
         lab.run(f"stream add LOGS --subjects {domain}.log --storage memory --defaults --js-domain {domain}")

@@ -205,13 +205,6 @@ def test_requests_whose_body_was_not_seen_explain_removals():
     assert story.rest(3, 1) == {"deleted": 1, "purged": 1}
 
 
-def test_keys_of_a_request_count_in_any_case():
-    story = Story("aba")
-    data = {"subject": "$JS.API.STREAM.PURGE.S", "request": {"Filter": "b"}, "purged": 1}
-    story.note(Snap(what="advisory", data=data))
-    assert story.rest(1, 2) == {"purged": 1} and story.removals[0].seq == 2
-
-
 def test_rollup_removes_its_subject():
     story = Story("aba", allow_rollup_hdrs=True)
     story.ledger.roll_up("a", Cause("rollup", story.now, 3))
