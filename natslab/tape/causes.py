@@ -7,7 +7,6 @@ before the first event that implies it. The events of an unknown source stay whe
 
 from __future__ import annotations
 
-import heapq
 import math
 import re
 from collections.abc import Iterable
@@ -43,10 +42,13 @@ MAX_RANGE = 200  # messages of one removal whose deliveries are looked up
 
 _IN_OWN_ORDER = frozenset(("clients", "raft"))
 _TIMED = frozenset(("acks", "advisories", "streams", "lab"))
+_WITH_ROLES = frozenset((Store, Drop, Deliver, Ack, Snap, Server))
 _LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
 _SOURCE = re.compile(r"(\S+) ([0-9]{1,20})\b")
 # Message 3 is followed by its PubAck, then by the reports whose last sequence is 3, then by message 4.
 _PUB_ACK, _REPORT = 0.25, 0.5
+
+_number, _time = attrgetter("number"), attrgetter("time")
 
 _Asset = tuple[str, str]  # a stream, and one of its consumers or ""
 
@@ -84,28 +86,29 @@ class Intake:
 
     def add(self, event: Event, entries: list[Entry]) -> None:
         """Append the event's entry to `entries`. A deletion also limits the times of the earlier ones."""
-        entry, source = Entry(event, max(event.t, self.newest)), event.source
-        if event.t >= self.newest - MAX_DELAY:
+        source, kind, t, newest = event.source, type(event), event.t, self.newest
+        entry = Entry(event, t if t > newest else newest)
+        if t >= newest - MAX_DELAY:
             if source == "trace":
                 self._time_trace(entry)
             elif source in _IN_OWN_ORDER:
                 is_reading = type(event) is Snap and event.what in ("services", "backlog")
                 previous = self._source_times.get(source, 0.0)
                 # A reading is dated when it is taken, but a new endpoint must precede its first request.
-                is_early = is_reading and event.t - previous < REPORT_LAG
-                entry.time = self._source_times[source] = previous if is_early else max(event.t, previous)
+                is_early = t < previous or (is_reading and t - previous < REPORT_LAG)
+                entry.time = self._source_times[source] = previous if is_early else t
             elif source in _TIMED and (type(event) is not Store or event.stream in self._exact_streams):
-                entry.time = event.t
-            if type(event) is Recv:
+                entry.time = t
+            if kind is Recv:
                 self._receipt = entry
-        if source and type(event) in (Store, Drop, Deliver, Ack, Snap, Server):
+        if source and kind in _WITH_ROLES:
             self._set_role(entry, entries)
         if type(event) is Link and event.type != "gateway":
             ends = frozenset((event.a, event.b))
             since = self._cuts.pop(ends, event.t)
             if event.state == "cut":
                 self._cuts[ends] = since
-        self.newest, self._previous = max(self.newest, entry.time), entry
+        self.newest, self._previous = entry.time if entry.time > newest else newest, entry
         entries.append(entry)
 
     def _time_trace(self, entry: Entry) -> None:
@@ -167,23 +170,24 @@ class Intake:
 
 def _find_role(event: Event) -> tuple[str, _Asset, float]:
     """Return an event's role ("" for none), its stream or consumer, and its number there."""
-    match event:
-        case Store(duplicate=False, code=0) if event.seq and not event.client:
-            return "message", (event.stream, ""), event.seq
-        case Store(duplicate=False, code=0, count=1) if event.seq:
-            return "pub ack", (event.stream, ""), event.seq + _PUB_ACK
-        case Drop() if event.stream:
-            return "restart" if event.why == LOST else "removal", (event.stream, ""), event.by
-        case Deliver():
-            return "delivery", (event.stream, event.consumer), event.cseq
-        case Ack(verb="expired") | Ack(verb="nak", client=""):  # the others have the time of their sending
-            return "retry", (event.stream, event.consumer), 0
-        case Ack(verb="exhausted"):
+    if type(event) is Deliver:
+        return "delivery", (event.stream, event.consumer), event.cseq
+    if type(event) is Ack:
+        if event.verb == "exhausted":
             return "exhaustion", (event.stream, event.consumer), 0
-        case Server(state="starting"):
-            return "restart", ("", ""), 0
-        case Snap():
-            return _find_report_role(event)
+        if event.verb == "expired" or (event.verb == "nak" and not event.client):  # others are dated exactly
+            return "retry", (event.stream, event.consumer), 0
+    elif type(event) is Store and event.seq and not (event.duplicate or event.code):
+        if not event.client:
+            return "message", (event.stream, ""), event.seq
+        if event.count == 1:
+            return "pub ack", (event.stream, ""), event.seq + _PUB_ACK
+    elif type(event) is Drop and event.stream:
+        return "restart" if event.why == LOST else "removal", (event.stream, ""), event.by
+    elif type(event) is Server and event.state == "starting":
+        return "restart", ("", ""), 0
+    elif type(event) is Snap:
+        return _find_report_role(event)
     return "", ("", ""), 0
 
 
@@ -212,7 +216,7 @@ class _Sequence:
 
     def __init__(self, since: float) -> None:
         self.since = since
-        self.waiting: list[tuple[float, int, Entry]] = []  # a heap, by number and then by time
+        self.waiting: list[Entry] = []  # once all are known, the lowest and then earliest is last
         self.top, self.top_time = 0.0, 0.0  # the highest number, and when it was reached
         self.seen: set[float] = set()  # the numbers of stored messages, or of observed deliveries
         self.deliveries: dict[int, list[Entry]] = {}  # by stream sequence
@@ -222,7 +226,7 @@ class _Sequence:
     def ends_before(self, entry: Entry) -> bool:
         """Return whether the entry shows that the numbering has started again."""
         if entry.role == "delivery":
-            is_first = self.top == math.inf and entry.number == 1 and self.waiting[0][0] > 1
+            is_first = self.top == math.inf and entry.number == 1 and min(map(_number, self.waiting)) > 1
             return entry.event.how == "observed" and (is_first or entry.number in self.seen)
         if self.top == math.inf:
             return entry.role in ("message", "pub ack", "report")
@@ -237,11 +241,16 @@ class _Sorter:
         self.result: list[Entry] = []
         self.placed: set[Entry] = set()
         self._current: dict[_Asset, _Sequence] = {}
-        #: entry -> its sequence, that of its stream, and its key in the former
-        self._places: dict[Entry, tuple[_Sequence, _Sequence, tuple[float, int]]] = {}
+        # A tuple for each entry would keep the garbage collector busy (measured).
+        self._own: dict[Entry, _Sequence] = {}
+        self._streams: dict[Entry, _Sequence] = {}  # the sequence of each entry's stream
         self._origins: dict[Entry, _Sequence] = {}  # of copies
+        self._unnumbered: set[Entry] = set()  # their numbers imply no other entry
         for entry in entries:
             self._register(entry)
+        for sequence in set(self._own.values()):
+            sequence.waiting.sort(key=_number)
+            sequence.waiting.reverse()
 
     def _get_sequence(self, asset: _Asset) -> _Sequence:
         if asset not in self._current:
@@ -250,77 +259,89 @@ class _Sorter:
 
     def _register(self, entry: Entry) -> None:
         """Add an entry to the sequence that its stream or consumer had at that time."""
-        event, role, own = entry.event, entry.role, self._get_sequence(entry.asset)
+        event, role, asset, number = entry.event, entry.role, entry.asset, entry.number
+        own = self._current.get(asset) or self._get_sequence(asset)
         if type(event) is Server:
             self._current.clear()
         elif role == "restart" or own.ends_before(entry):
-            if own.top == math.inf and not entry.asset[1]:  # its consumers went with the stream
-                self._current = {key: each for key, each in self._current.items() if key[0] != entry.asset[0]}
-            own = self._current[entry.asset] = _Sequence(entry.time)
-        stream, number = self._get_sequence((entry.asset[0], "")), entry.number
-        if role == "removal":
+            if own.top == math.inf and not asset[1]:  # its consumers went with the stream
+                self._current = {key: each for key, each in self._current.items() if key[0] != asset[0]}
+            own = self._current[asset] = _Sequence(entry.time)
+        self._own[entry] = own
+        stream = self._streams[entry] = self._get_sequence((asset[0], "")) if asset[1] else own
+        if role == "delivery":
+            stream.deliveries.setdefault(event.seq, []).append(entry)
+        elif role == "removal":
             own.displaced.setdefault(number, []).append(entry)
-            number = 0
+            self._unnumbered.add(entry)
+            return
         elif role == "retry":
             own.retries.setdefault((event.seq, event.attempt), entry)
-        elif role == "delivery":
-            stream.deliveries.setdefault(event.seq, []).append(entry)
-        elif role == "state file" and entry.time - own.since < REPORT_LAG:
-            number = 0  # it may still have the previous numbering
+        elif role == "state file":
+            # It does not move back: one that looks outdated may be the first sign of a reset.
+            if entry.time - own.since < REPORT_LAG:
+                self._unnumbered.add(entry)  # it may still have the previous numbering
+            return
         if role in ("message", "delivery") and event.how == "observed":
             own.seen.add(number)
         if entry.original:
             self._origins[entry] = self._get_sequence((entry.original[0], ""))
-        key = number, len(self._places)
-        self._places[entry] = own, stream, key
-        # A state file does not move back: one that looks outdated may be the first sign of a reset.
-        if number and role != "state file":
-            heapq.heappush(own.waiting, (*key, entry))
+        if number:
+            own.waiting.append(entry)
             if number > own.top:
                 own.top, own.top_time = number, entry.time
 
-    def place(self, entry: Entry | None, time: float, *, joined: bool = False) -> None:
+    def place(self, entry: Entry, time: float, *, joined: bool = False) -> None:
         """Append an entry that had happened by `time` to the result, after all that it implies."""
-        if entry is None or entry in self.placed:
+        if entry in self.placed:
             return
         self.placed.add(entry)
-        own, stream, key = self._places[entry]
-        event, removals = entry.event, []
-        self._place_until(own, key, time)
+        own, stream, event, role = self._own[entry], self._streams[entry], entry.event, entry.role
+        displaced: list[Entry] | None = None
+        if own.waiting and own.waiting[-1] is entry:  # usually
+            own.waiting.pop()
+        elif entry not in self._unnumbered:
+            self._place_below(own, entry.number, time)
         if entry.original:
-            self._place_until(self._origins[entry], (entry.original[1] + _REPORT, -1), time)
-        if entry.role == "delivery":
-            self._place_until(stream, (event.seq + _REPORT, -1), time)
-            self.place(own.retries.get((event.seq, event.attempt - 1)), time)
+            self._place_below(self._origins[entry], entry.original[1] + _REPORT, time)
+        if role == "delivery":
+            self._place_below(stream, event.seq + _REPORT, time)
+            if own.retries and (retry := own.retries.get((event.seq, event.attempt - 1))):
+                self.place(retry, time)
             if entry.receipt is not None and entry.receipt.time > time and not entry.receipt.is_final:
                 self.placed.add(entry.receipt)
                 self._append(entry.receipt, time)
-        elif entry.role in ("message", "pub ack"):
-            removals = stream.displaced.get(event.seq, [])
-        elif entry.role == "removal":
-            self._place_until(stream, (max(event.seq, event.last, entry.number) + _REPORT, -1), time)
-        elif entry.role == "exhaustion":  # a late nak can bring the advisory right behind the last delivery
+        elif role in ("message", "pub ack"):
+            for removal in (displaced := stream.displaced.get(event.seq)) or ():
+                self._place_removed(stream, removal.event, time)
+        elif role == "removal":
+            self._place_below(stream, max(event.seq, event.last, entry.number) + _REPORT, time)
+            self._place_removed(stream, event, time)
+            is_by_update = event.why.startswith("new ")
+            joined = joined or (is_by_update and any(last.time == time for last in self.result[-1:]))
+        elif role == "exhaustion":  # a late nak can bring the advisory right behind the last delivery
             for delivery in stream.deliveries.get(event.seq, ()):
-                if self._places[delivery][0] is own and delivery.event.attempt <= event.attempt:
+                if self._own[delivery] is own and delivery.event.attempt <= event.attempt:
                     self.place(delivery, time)
-        elif entry.role == "deletion" and own is stream:
+        elif role == "deletion" and own is stream:
             self._place_deliveries(stream, list(stream.deliveries), time)
-        for removal in [entry] if entry.role == "removal" else removals:
-            first, last = removal.event.seq, max(removal.event.seq, removal.event.last)
-            self._place_deliveries(stream, range(max(first, last - MAX_RANGE), last + 1), time)
-        is_by_update = entry.role == "removal" and event.why.startswith("new ")
-        entry.joined = joined or (is_by_update and any(last.time == time for last in self.result[-1:]))
+        entry.joined = joined
         self._append(entry, time)
-        for removal in removals:
+        for removal in displaced or ():
             self.place(removal, time, joined=True)
 
-    def _place_until(self, sequence: _Sequence, key: tuple[float, int], time: float) -> None:
-        """Place the entries of a sequence that precede `key`."""
-        while sequence.waiting and sequence.waiting[0][:2] < key:
-            entry = heapq.heappop(sequence.waiting)[2]
+    def _place_below(self, sequence: _Sequence, number: float, time: float) -> None:
+        """Place the entries of a sequence that have a lower number."""
+        while sequence.waiting and sequence.waiting[-1].number < number:
+            entry = sequence.waiting.pop()
             # A PubAck can arrive at any time, so it moves only if nothing else tells of its message.
             if entry.role != "pub ack" or entry.event.seq not in sequence.seen:
                 self.place(entry, time)
+
+    def _place_removed(self, stream: _Sequence, removal: Drop, time: float) -> None:
+        """Place the deliveries of a removal's messages."""
+        last = max(removal.seq, removal.last)
+        self._place_deliveries(stream, range(max(removal.seq, last - MAX_RANGE), last + 1), time)
 
     def _place_deliveries(self, stream: _Sequence, seqs: Iterable[int], time: float) -> None:
         """Place the deliveries of messages that are about to leave their stream."""
@@ -369,9 +390,9 @@ def _join_disconnects(entries: list[Entry]) -> None:
 
 def sort_entries(entries: list[Entry]) -> list[Entry]:
     """Return entries, given in the order of arrival, in causal order; set their `latest` and `joined`."""
-    by_time = sorted(entries, key=attrgetter("time"))
+    by_time = sorted(entries, key=_time)
     if _delay_crossed_removals(by_time):
-        by_time.sort(key=attrgetter("time"))
+        by_time.sort(key=_time)
     sorter = _Sorter([entry for entry in by_time if entry.role])
     for entry in by_time:
         if entry.role:

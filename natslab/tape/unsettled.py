@@ -20,9 +20,11 @@ class _Tail:
 
     def add(self, entries: Iterable[Entry]) -> None:
         for entry in entries:
+            if entry.time < self.start:
+                self.start = entry.time
             role, asset = entry.role, entry.asset
-            is_global = role == "deletion" or type(entry.event) is Server
-            self.start = -math.inf if is_global else min(self.start, entry.time)
+            if role == "deletion" or type(entry.event) is Server:
+                self.start = -math.inf
             if role and (entry.number or role not in ("removal", "exhaustion")):
                 # Only reports are independent of other entries with their number.
                 number = entry.number if role in ("report", "state file") else entry.number - 0.5
