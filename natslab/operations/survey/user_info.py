@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -18,9 +19,10 @@ async def request_user_info(request: Callable[[], Awaitable[Json | None]], serve
     is delivered, so it tries up to MAX_ATTEMPTS times. A reply that names no server is returned as it is.
     Returns an empty dict if there is no reply, or none from that server.
     """
-    for _ in range(MAX_ATTEMPTS):
+    for attempt in range(MAX_ATTEMPTS):
         reply = await request() or {}
         server = reply.get("server")
         if not isinstance(server, dict) or server.get("id") == server_id:
             return reply
+        await asyncio.sleep(0.001 * 2**attempt)  # a busy server loses many quick attempts in a row
     return {}
