@@ -15,6 +15,7 @@ from natslab._system.clock import SERVER_CLOCK_STEP
 from natslab._util.subjects import matches
 from natslab._util.times import parse_ttl
 from natslab.sources.plain_publishes import PlainPublishes
+from natslab.sources.store_allowance import StoreAllowance
 from natslab.sources.stream_contents import Run
 from natslab.sources.stream_files import ERASED, MESSAGE, BlockReader, RawRecord, count_bytes, decode_message
 from natslab.sources.stream_ledger import Removal, Report, StreamLedger, merge_removals
@@ -22,7 +23,6 @@ from natslab.sources.stream_retention import Cause
 from natslab.tape.event import LOST, SKIPPED, Drop, Pub, Store
 from natslab.tape.tape import Tape
 
-MAX_STORE_RATE = 2_000  # messages per second and stream that are emitted singly
 MAX_DROPS = 200  # removals that are emitted singly at a time, apart from those that a single Store causes
 MAX_ANNOUNCED = 20_000  # PubAcks and deliveries that wait for the sequences before them
 READ_SIZE = 1 << 20  # bytes read before yielding to other tasks; takes 10 ms
@@ -86,7 +86,7 @@ class TrackedStream:
         self._bulk_end = 0  # the last sequence of the latest Store for several messages
         self._newest = since  # unix seconds; the next message is no older
         self._known_at = since  # unix seconds by which the ledger's last sequence existed
-        self._allowance, self._allowed_at = float(MAX_STORE_RATE), time.monotonic()
+        self._allowance = StoreAllowance(time.monotonic())
         self._polled_at = 0.0  # unix seconds; its consumers of that time are known
         self._short_reports = 0  # reports in a row that end before the ledger does
 
@@ -305,7 +305,8 @@ class TrackedStream:
                 if run is not None and run.first <= raw.seq and raw.at / 1e9 > run.until:
                     self._emit_lost(raw.seq)
         new = sum(raw.kind == MESSAGE and raw.seq > self._read for raw in records)
-        counted, bulk, now = new - self._take_allowance(new), list[RawRecord](), time.time()
+        counted = new - self._allowance.take(new, time.monotonic(), has_more=blocks.has_more)
+        bulk, now = list[RawRecord](), time.time()
         for raw in records:
             is_new = raw.kind == MESSAGE and raw.seq > self._read
             if bulk and not (is_new and counted and raw.seq == bulk[-1].seq + 1):
@@ -323,14 +324,6 @@ class TrackedStream:
             self._add_bulk(bulk)
         self.add_announced(ledger.last)
         self._announced = [each for each in self._announced if each.run.last > ledger.last]
-
-    def _take_allowance(self, wanted: int) -> int:
-        """Return how many of `wanted` messages may be emitted singly, and use up that allowance."""
-        now = time.monotonic()
-        self._allowance = min(MAX_STORE_RATE, self._allowance + (now - self._allowed_at) * MAX_STORE_RATE)
-        granted, self._allowed_at = min(wanted, int(self._allowance)), now
-        self._allowance -= granted
-        return granted
 
     def _add_vacant(self, raw: RawRecord, now: float) -> None:
         """Apply a record that is no new message: a tombstone, or a placeholder."""

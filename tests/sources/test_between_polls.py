@@ -200,7 +200,7 @@ def test_message_is_read_from_file_before_its_delivery_event():
 
 
 def test_burst_records_which_messages_it_replaced(monkeypatch):
-    monkeypatch.setattr("natslab.sources.tracked_stream.MAX_STORE_RATE", 1)
+    monkeypatch.setattr("natslab.sources.store_allowance.MAX_STORE_RATE", 1)
 
     async def go():
         async with watching() as w, another_program(w) as js:

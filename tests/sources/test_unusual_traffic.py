@@ -71,7 +71,7 @@ def test_the_acks_of_a_fast_memory_consumer_are_only_counted(monkeypatch):
 
 
 def test_a_flood_that_replaces_messages_is_counted_by_reason(monkeypatch):
-    monkeypatch.setattr("natslab.sources.tracked_stream.MAX_STORE_RATE", 1)
+    monkeypatch.setattr("natslab.sources.store_allowance.MAX_STORE_RATE", 1)
     monkeypatch.setattr("natslab.sources.tracked_stream.MAX_DROPS", 5)
 
     async def go():
