@@ -333,8 +333,8 @@ class Runner:
         if not record.is_lagging:
             record.skipped.update(range(before["last_seq"] + 1, last + 1))
         if "text" in response:
-            number = re.match(r"\d[\d\s]*", response["text"])
-            response["purged"] = int("".join(number[0].split())) if number else before["messages"]
+            number = re.match(r"\d[\d\s,]*", response["text"])
+            response["purged"] = int(re.sub(r"\D", "", number[0])) if number else before["messages"]
             record.is_purge_exact &= bool(number)
         record.purged += response["purged"]
         if response["purged"]:
