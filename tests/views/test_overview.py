@@ -1,5 +1,6 @@
 """The overview, drawn from verdicts as the doctor stores them."""
 
+import msgspec
 import pytest
 
 from natslab.runtime.lab import Lab
@@ -164,3 +165,9 @@ def test_a_stream_without_a_leader_is_no_clean_result():
     replay = shown(all_servers=True, counts={"streams": 1}, leaderless=["ORDERS"])
     assert mentions(overview.describe(replay.state)[0], "ORDERS")
     assert not any(mark.key == "rest/tick" for mark in overview.draw(replay.state).marks)
+
+
+def test_a_stream_without_a_leader_is_named_once_when_it_becomes_a_finding():
+    missing = msgspec.structs.replace(finding("ORDERS"), rule="stream missing")
+    named = overview.describe(shown(findings=[missing], leaderless=["ORDERS"]).state)
+    assert named == overview.describe(shown(findings=[missing]).state)

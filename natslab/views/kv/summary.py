@@ -155,9 +155,10 @@ def _headline(bucket: Bucket) -> str:
     if entry.op == "del":
         if bucket.history == 1 or key.kept == 1:
             return f"Key {key_name} was deleted: revision {entry.rev} is its delete marker."
+        count = kept.partition(" of ")[0]  # "2 of 3" could be taken for the bucket's revisions
         return (
-            f"Key {key_name} was deleted: revision {entry.rev} is its delete marker. {kept} revisions "
-            "are stored."
+            f"Key {key_name} was deleted: revision {entry.rev} is its delete marker. {count} of its "
+            "revisions are stored."
         )
     if entry.op == "purge":
         return f"Key {key_name} was purged: revision {entry.rev} removed all of its earlier revisions."

@@ -78,7 +78,7 @@ def describe(state: State) -> tuple[str, str]:
     sentence, leaderless = headline(overview), _describe_leaderless(overview)
     if leaderless and not overview.problems:  # a finding waits for longer than an election takes
         sentence = first_fitting(_describe_servers(overview) + leaderless, leaderless)
-    elif leaderless:
+    elif leaderless and not any(f.rule == "stream missing" for f in overview.problems):
         notes.append(leaderless)
     if not state.detail:
         notes += [
