@@ -3,7 +3,7 @@
 import pytest
 
 from natslab.drawing.scene import NARROW, WIDTH
-from natslab.tape.event import Server, Snap
+from natslab.tape.event import Drop, Server, Snap
 from natslab.views import acks
 from tests.kit.wording import mentions
 from tests.views.acks_story import NS, Story
@@ -152,8 +152,17 @@ def test_counter_mismatch_is_shown_only_if_it_persists():
     story.report(0, 1, name="audit")
     story.wait(2)
     story.draw()
+    story.emit(Server(name="n2", state="down"))  # its group may have no quorum, and so send no reports
+    assert delta not in keyed(story.draw())
     story.emit(Server(name="n1", state="down"))
     assert delta not in keyed(story.draw())
+
+
+def test_message_that_may_have_left_is_not_drawn_as_pending():
+    story = Story(3)
+    assert story.statuses(2) == ["stored"]
+    story.emit(Drop(stream="ORDERS", why="", count=1))
+    assert story.statuses(2) == [""]
 
 
 @pytest.mark.parametrize(

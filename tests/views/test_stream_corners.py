@@ -2,12 +2,14 @@
 
 import pytest
 
-from natslab.tape.event import Ack, Server, Snap, Store
+from natslab.tape.event import Ack, Leader, Link, Server, Snap, Store
 from natslab.views import stream
+from natslab.views.stream.jobs import count_waits
 from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_TEXTS
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
+from tests.views.replay import Replay
 from tests.views.test_stream import Story
 
 
@@ -181,3 +183,14 @@ def test_messages_before_a_counted_batch_are_not_drawn_as_removed():
     story.store(1)
     story.tell(Store(stream="ORDERS", subject="orders.new", seq=1000, count=999))
     assert [(c.kind, c.first) for c in choose_columns(orders, 14)[:2]] == [("slot", 1), ("rest", 2)]
+
+
+@pytest.mark.parametrize("loss", [Server(name="n1", state="down"), Leader(group="C-1", leader="")])
+def test_message_waits_for_no_pull_while_its_consumer_has_no_leader(loss):
+    replay = Replay(stream, servers=("n1", "n2")).add(Link(a="n1", b="n2", state="open"))
+    config, state = {"retention": "workqueue"}, {"messages": 1, "first_seq": 1, "last_seq": 1}
+    replay.snap("stream", {"name": "S", "config": config, "state": state})
+    replay.snap("consumer", {"stream": "S", "name": "c", "config": {"durable_name": "c"}, "num_pending": 1})
+    replay.snap("group", {"stream": "S", "consumer": "c", "group": "C-1"})
+    assert count_waits(replay.state.streams["S"]) == {"pull": 1}
+    assert count_waits(replay.add(loss).state.streams["S"]) == {"delivery": 1}

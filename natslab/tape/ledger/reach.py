@@ -53,6 +53,11 @@ class Reach(msgspec.Struct, omit_defaults=True):
         """Return a consumer's leader, or "" for none, and since when; the time is -inf if that is unknown."""
         return self.leaders.get(self.groups.get(consumer, ""), ("", -math.inf))
 
+    def lacks_leader(self, consumer: str, place: str) -> bool:
+        """Return whether a consumer that the server `place` has last reported is known to have no leader."""
+        leader, since = self.find_leader(consumer)
+        return (leader or place) in self.stopped or (not leader and since > -math.inf)
+
     def is_obstructed(self, ack: Ack, reported_at: float) -> bool:
         """Return whether a fault was in an ack's way. Its consumer was last reported at `reported_at`."""
         leader, since = self.find_leader(f"{ack.stream}/{ack.consumer}")

@@ -368,7 +368,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
         if consumer.newest and seq <= consumer.since and seq not in last_per_subject(self, consumer):
             return ""
         if seq > consumer.delivered:
-            return "stored" if stream.holds(seq) else ""
+            return "stored" if stream.surely_holds(seq) else ""
         if not consumer.first:
             return ""
         may_be_lost = consumer.lost is not None and consumer.lost[0] <= seq <= consumer.lost[1]

@@ -70,15 +70,17 @@ def next_deadline(state: State, consumer: Consumer) -> tuple[float, Cell] | None
 def find_mismatches(state: State, consumer: Consumer) -> dict[str, tuple[int, int]]:
     """Return {counter: (server's value, cells' value)} for the counters on which the two differ.
 
-    Return {} unless the consumer is idle, has been reported, and its server is up.
+    Return {} unless the consumer is idle, has been reported, and no fault may have outdated that report.
     """
     stream = state.streams[consumer.stream]
     quiet = (
         state.now - max(consumer.changed, consumer.file_read_at) > IDLE_AFTER
         and state.now - stream.active > IDLE_AFTER
     )
-    statuses = [state.servers[consumer.place]] if consumer.place in state.servers else state.servers.values()
-    if not quiet or consumer.reported_at < 0 or any(status != "up" for status in statuses):
+    has_fault = state.ledger.reach.blocked or any(
+        status not in ("up", "removed") for status in state.servers.values()
+    )
+    if not quiet or consumer.reported_at < 0 or has_fault:
         return {}
     cells = as_counters(compute_totals(state, consumer))
     return {k: (consumer.reported[k], cells[k]) for k in COUNTERS if consumer.reported[k] != cells[k]}

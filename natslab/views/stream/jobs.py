@@ -6,6 +6,7 @@ from collections import Counter
 from typing import Literal
 
 from natslab._util.text import format_int, pluralize
+from natslab.tape.ledger.records import Consumer
 from natslab.views.stream.state import Slot, Stream
 
 #: "passed": its consumer started after it or has moved past it, and will not deliver it. "": not known.
@@ -19,6 +20,12 @@ _AWAITED: dict[Wait, str] = {
 }
 
 
+def _find_undelivered_wait(stream: Stream, consumer: Consumer) -> Wait:
+    """Return "pull" if that is all that a consumer's undelivered messages need; else "delivery"."""
+    is_leaderless = stream.ledger.reach.lacks_leader(consumer.key, consumer.place)
+    return "delivery" if consumer.push or consumer.paused or is_leaderless else "pull"
+
+
 def find_wait(stream: Stream, slot: Slot) -> Wait:
     """Return what a stored message is waiting for, at the first consumer that is not done with it."""
     consumers = stream.ledger.of_stream(stream.name)
@@ -30,7 +37,7 @@ def find_wait(stream: Stream, slot: Slot) -> Wait:
         return "consumer"
     for consumer in wanting:
         if slot.seq > max(consumer.delivered, consumer.passed, consumer.first - 1):
-            return "delivery" if consumer.push or consumer.paused else "pull"
+            return _find_undelivered_wait(stream, consumer)
     # A message without a cell may also have been acked a moment ago, or be one of too many to track.
     return "passed" if all(slot.seq < c.first or slot.seq <= c.passed for c in wanting) else ""
 
@@ -40,8 +47,7 @@ def count_waits(stream: Stream) -> Counter[Wait]:
     counts: Counter[Wait] = Counter()
     for consumer in stream.ledger.of_stream(stream.name):
         counts["ack"] += stream.ledger.count_unacked(consumer)
-        kind: Wait = "delivery" if consumer.push or consumer.paused else "pull"
-        counts[kind] += stream.ledger.count_undelivered(consumer)
+        counts[_find_undelivered_wait(stream, consumer)] += stream.ledger.count_undelivered(consumer)
     if (rest := stream.messages - counts.total()) > 0:
         waits = (
             find_wait(stream, slot) for slot in stream.slots.values() if slot.seq > stream.record.doubted
