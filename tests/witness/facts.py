@@ -445,6 +445,7 @@ class Facts:
         if self.consumer:
             return not self.has_read_latest()
         require(self.client in self.records.subscriptions and self.records.is_observed)
+        require(not self.records.has_fetched_since)  # the view may then be about the fetched messages
         _, listeners = require(self.records.last_publish)
         return self.client not in listeners or bool(self.records.subscriptions[self.client][1])
 

@@ -191,6 +191,7 @@ class Records:
     listening: set = field(default_factory=set)  # the clients whose subscription is open
     requests: Counter = field(default_factory=Counter)  # outcome -> requests
     last_publish: tuple = ()  # its subject, and the clients that were listening for it
+    has_fetched_since: bool = False
     servers: dict = field(default_factory=dict)  # name -> "up", "down" or "isolated"
     former_peers: set = field(default_factory=set)  # servers that have lost their replica
     visits: int = 0  # connections that the witness itself has made

@@ -277,7 +277,7 @@ class Runner:
         records = self.records
         records.published[by, subject] += count
         listeners = {name for name in records.listening if matches(records.subscriptions[name][0], subject)}
-        records.last_publish = (subject, listeners)
+        records.last_publish, records.has_fetched_since = (subject, listeners), False
         if not listeners and not self.find_stream(subject)[1]:
             records.unheard[subject] += count
 
@@ -425,6 +425,7 @@ class Runner:
         record = self.find_consumer(stream, consumer)
         if not record or "deliver_subject" in record.config:
             return
+        self.records.has_fetched_since = True
         if record.config["ack_policy"] == "none":
             answers = ["ignore"]
         if not is_command(by):
