@@ -317,7 +317,7 @@ class StreamSource:
         self._changed_at.pop(key, None)
         if len(key) == 1:
             data = {"name": key[0], "gone": True}
-            tracked = self._end_stream(key[0])
+            tracked = self._end_stream(key[0], at)
             if tracked and self._fleet.topology.meta_members:
                 data["raft_group"] = tracked.raft_group
             self._emit_snap(place, "stream", data, at)
@@ -373,11 +373,11 @@ class StreamSource:
         self._apply_early(since)
         return tracked
 
-    def _end_stream(self, name: str) -> TrackedStream | None:
-        """Stop tracking a stream, append its last Drops, and return it; None if it was not tracked."""
+    def _end_stream(self, name: str, by: float) -> TrackedStream | None:
+        """Stop tracking a stream that was gone by a tape time, append its last Drops, and return it."""
         tracked = self._streams.pop(name, None)
         if tracked is not None:
-            tracked.end()
+            tracked.end(by)
         return tracked
 
     def _open_blocks(self, asset: AssetReport) -> BlockReader | None:
@@ -418,7 +418,7 @@ class StreamSource:
                 if tracked and not tracked.created and tracked.since < self._tape.started + event.t:
                     self._apply_events(events)
                     events = []
-                    self._end_stream(name)
+                    self._end_stream(name, event.t)
             if (name,) in self._emitted and event.t > self._tape_time(self._created[(name,)]):
                 # Later events with this name concern a new stream.
                 self._apply_events(events)
@@ -469,7 +469,7 @@ class StreamSource:
         name, state = response.data["name"], response.data.get("state")
         is_current = response.t > self._stream_deletions.get(name, -math.inf)
         if state is None:
-            self._end_stream(name)
+            self._end_stream(name, response.t)
         elif name not in self._streams and not state["messages"] and is_current:
             tracked = self._track_stream(name, response.data["config"], response.t, state["last_seq"], "")
             tracked.leader = response.place

@@ -88,6 +88,7 @@ class TrackedStream:
         self._known_at = since  # unix seconds by which the ledger's last sequence existed
         self._allowance = StoreAllowance(time.monotonic())
         self._polled_at = 0.0  # unix seconds; its consumers of that time are known
+        self._ended_by = math.inf  # tape seconds; a later Drop would apply to a new stream with its name
         self._short_reports = 0  # reports in a row that end before the ledger does
 
     def follow(self, leader: str, blocks: BlockReader | None) -> None:
@@ -393,9 +394,9 @@ class TrackedStream:
         for run in self.ledger.take_confirmed():
             self._emit_store(self._tape.now(), run.last, run.count)
 
-    def end(self) -> None:
-        """Append the last events of a stream that is gone, and whose last messages can no longer be read."""
-        self._polled_at = math.inf
+    def end(self, by: float) -> None:
+        """Append the last events of a stream that was gone by this tape time, and can no longer be read."""
+        self._polled_at, self._ended_by = math.inf, by
         self.add_announced()
         self.settle(is_final=True)
 
@@ -416,7 +417,7 @@ class TrackedStream:
             is_dated = at and (why == LOST or time.time() - at < RECENT)
             self._tape.append(
                 Drop(
-                    t=self._date_stamp(at) if is_dated else self.dropped_at,
+                    t=min(self._date_stamp(at) if is_dated else self.dropped_at, self._ended_by - 1e-6),
                     by=by,
                     source="streams",
                     place=self.leader,

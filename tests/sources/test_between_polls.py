@@ -105,6 +105,23 @@ def test_delivery_describes_a_message_whose_file_is_never_read():
     run(go())
 
 
+def test_last_removals_of_a_stream_that_no_poll_has_listed_precede_its_deletion():
+    async def go():
+        async with watching() as w:
+            js = (await w.hub.connect("a", w.fleet.login())).jetstream()
+            await stop_polling(w)
+            await js.add_stream(name="S", subjects=["s"], allow_rollup_hdrs=True)
+            await until(lambda: w.all(Snap, what="stream"))
+            for _ in range(3):
+                await js.publish("s", b"", headers={"Nats-Rollup": "all"})
+            await js.delete_stream("S")
+            await until(lambda: w.all(Drop, seq=2))
+            deletion = next(e for e in w.all(Snap, what="advisory") if e.data.get("action") == "delete")
+            assert all(drop.t < deletion.t for drop in w.all(Drop))
+
+    run(go())
+
+
 def test_keys_of_a_request_count_in_any_case():
     async def go():
         async with watching() as w, another_program(w) as js:
