@@ -169,3 +169,13 @@ def test_a_pub_ack_of_a_promoted_mirror_shows_no_gap():
     script.apply(Store(stream="S", seq=3, client="shop"))
     script.store(2, 3)
     assert (script.record.messages, script.record.holds(2)) == (3, True)
+
+
+def test_counted_removal_stays_in_doubt_while_earlier_drops_are_late():
+    script = Script()
+    script.store(*range(1, 9))
+    script.report({5, 6, 7, 8}, 8)
+    script.drop("max_msgs_per_subject", 0, count=1)
+    script.report({5, 7, 8}, 8)
+    script.drop("max_msgs_per_subject", 1, 4)
+    assert script.record.messages == 3 and not script.record.surely_holds(6)

@@ -140,3 +140,12 @@ def test_count_of_a_server_that_is_down_is_not_given_as_current():
     rig.server("n2", "down", "killed")
     marks = keyed(draw(rig.state))
     assert ["last known" in marks[f"messages/n{i}"].title for i in (1, 2, 3)] == [False, True, False]
+
+
+def test_replica_with_the_whole_log_has_the_leaders_messages_only_until_its_own_report_is_due():
+    rig = report(Rig().healthy(), 5)
+    rig.tell(Snap(place="n2", what="jsz", data={"streams": [{"name": "ORDERS"}]}))  # it has only a snapshot
+    rig.append()
+    assert counts(draw(rig.state))[1] == counts(draw(rig.state))[0]
+    rig.beat(3)
+    assert counts(draw(rig.state))[1] == (0, 0)

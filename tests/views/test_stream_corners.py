@@ -7,6 +7,7 @@ from natslab.views import stream
 from natslab.views.stream.jobs import count_waits
 from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_TEXTS
+from natslab.views.stream.summary import describe_slot_status
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
 from tests.views.replay import Replay
@@ -194,3 +195,13 @@ def test_message_waits_for_no_pull_while_its_consumer_has_no_leader(loss):
     replay.snap("group", {"stream": "S", "consumer": "c", "group": "C-1"})
     assert count_waits(replay.state.streams["S"]) == {"pull": 1}
     assert count_waits(replay.add(loss).state.streams["S"]) == {"delivery": 1}
+
+
+def test_message_whose_delivery_was_only_counted_does_not_wait_for_its_consumer():
+    story = Story()
+    orders = story.add_stream(retention="interest", storage="memory", kept="events")
+    story.store(*range(1, 5))
+    data = {"stream": "ORDERS", "name": "w", "config": {"durable_name": "w"}, "num_ack_pending": 2}
+    story.tell(Snap(what="consumer", data=data | {"delivered": {"consumer_seq": 3, "stream_seq": 3}}))
+    delivered, undelivered = (describe_slot_status(orders, orders.slots[seq]) for seq in (3, 4))
+    assert "waiting" in undelivered and "waiting" not in delivered

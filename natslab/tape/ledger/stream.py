@@ -146,7 +146,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
         else:
             self.doubted = self.last
         self.may_have_jumped = self.may_have_jumped and self._count_unexplained() > 0
-        self._clear_doubt()
+        if self._count_unexplained() <= 0:  # while earlier Drops are late, `unlocated` can be too low
+            self._clear_doubt()
 
     def apply_report(self, report: StreamReport, t: float) -> None:
         """Apply the server's report of tape time `t`. A current one overrides the events' totals."""

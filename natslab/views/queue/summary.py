@@ -465,7 +465,7 @@ def describe_fairness(state: State, group: Group) -> str:
     parts = [f"consumer {short_name(group.consumer, 80)}"] if group.consumer else []
     parts += [f"{format_redelivered(group)} redelivered"] * bool(group.redelivered)
     counts = {
-        "more to unobserved clients": count_unattributed(state, group),
+        "more to unknown clients": count_unattributed(state, group),
         "for which the server knew no member": group.unserved,
     }
     parts += [f"{format_int(count)} {text}" for text, count in counts.items() if count]

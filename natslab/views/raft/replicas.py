@@ -36,7 +36,9 @@ def find_stored(state: State, group: Group, name: str) -> Stored | None:
     last = max([last, *(seq for e in entries for seq in e.seqs)])
     member, leader = group.members.get(name), group.members.get(group.leader)
     if member and leader and member is not leader and is_up(state, name):
-        has_caught_up = 0 < leader.commit <= member.log.agrees(leader.log)
+        # After a snapshot, a replica has the whole log before it has the messages.
+        is_recent = state.now - member.moved <= 2 * REPORT_LAG
+        has_caught_up = is_recent and 0 < leader.commit <= member.log.agrees(leader.log)
         if has_caught_up and (ahead := find_stored(state, group, leader.name)) and ahead.last > last:
             return ahead
     return Stored(report.messages + last - report.last, report.first or 1, last, report.t)

@@ -498,7 +498,8 @@ def describe_slot_status(stream: Stream, slot: Slot) -> str:
             parts.append(f"delivered{client}" if stream.limits.retention == "workqueue"
                          else f"ack pending on {short_name(reader.name)}")  # fmt: skip
         elif stream.limits.retention == "interest":
-            parts.append(f"waiting for {short_name(reader.name)}")
+            status = "waiting for" if slot.seq > reader.delivered else "state unknown on"
+            parts.append(f"{status} {short_name(reader.name)}")
     if slot.twice:
         parts.append(f"{pluralize(slot.twice, 'duplicate')} not stored")
     if slot.marker:
