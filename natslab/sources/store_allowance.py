@@ -4,6 +4,8 @@ from __future__ import annotations
 
 MAX_STORE_RATE = 2_000  # messages per second, and in a burst
 FLOOD_SHARE = 0.25  # of that rate; a faster stream is only sampled anyway
+WINDOW = 1.0  # seconds over which the rate is measured
+BACKLOG_SAMPLE = 50  # messages of a large read that is not the last
 
 
 class StoreAllowance:
@@ -11,18 +13,21 @@ class StoreAllowance:
 
     def __init__(self, now: float) -> None:
         self._tokens = float(MAX_STORE_RATE)
-        self._excess = 0.0  # messages that have arrived beyond the rate
-        self._updated_at = now
+        self._updated_at = self._window_start = now
+        self._arrived = 0  # messages in this window
+        self._is_flood = False  # the previous window exceeded the rate
 
     def take(self, count: int, now: float, *, has_more: bool) -> int:
-        """Return how many of `count` new messages get an event. With `has_more`, newer ones are waiting."""
-        refill, self._updated_at = (now - self._updated_at) * MAX_STORE_RATE, now
-        self._excess = max(0.0, self._excess - refill)
-        share = FLOOD_SHARE if self._excess > MAX_STORE_RATE else 1
-        self._excess = min(self._excess + count, 1.5 * MAX_STORE_RATE)  # so a flood ends within 0.5 s
-        self._tokens = min(MAX_STORE_RATE, self._tokens + refill * share)
+        """Return how many of `count` new messages get an event. With `has_more`, newer ones may follow."""
+        self._arrived += count
+        if (elapsed := now - self._window_start) >= WINDOW:
+            self._is_flood = self._arrived > MAX_STORE_RATE * elapsed
+            self._window_start, self._arrived = now, 0
+        rate = MAX_STORE_RATE * (FLOOD_SHARE if self._is_flood else 1)
+        self._tokens = min(MAX_STORE_RATE, self._tokens + (now - self._updated_at) * rate)
+        self._updated_at = now
         if has_more and count > self._tokens:
-            return 0  # views show the newest messages
+            count = min(count, BACKLOG_SAMPLE)  # save the rest for the newest messages, which views show
         granted = min(count, int(self._tokens))
         self._tokens -= granted
         return granted
