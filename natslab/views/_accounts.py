@@ -80,7 +80,7 @@ def list_crossings(state: ViewState, hops: Iterable[Hop]) -> list[Hop]:
     for hop in hops:
         account = state.account_aliases.get(hop.account, hop.account)
         if hop.step in ("export", "import"):
-            crossings.append(hop)
+            crossings.append(replace(hop, account=account))
         elif hop.step == "egress":
             sent[hop.hop] = hop.subject
         elif (hop.step, hop.via) == ("in", "leafnode") and account and accounts and account not in accounts:

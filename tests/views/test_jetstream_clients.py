@@ -4,9 +4,10 @@ import math
 
 import pytest
 
-from natslab.tape.event import Conn, Deliver, End, Pub, Recv, Store, Sub
+from natslab.tape.event import Conn, Deliver, End, Hop, Pub, Recv, Store, Sub
 from natslab.views import kv, requests, routing
 from natslab.views.requests.summary import describe_outcome
+from natslab.views.routing.verdicts import select_shown
 from tests.views.replay import Replay
 
 
@@ -94,3 +95,17 @@ def test_headline_does_not_count_fewer_subscriptions_than_are_drawn():
     )
     assert {row[0] for row in routing.table(replay.state).rows} == {"audit", "app", "all"}
     assert "only" not in routing.describe(replay.state)[0]
+
+
+def test_import_on_a_leafnode_reaches_an_account_with_another_name_on_the_hub():
+    replay = Replay(routing).snap("accountz", {"aliases": {"EDGE": "SHOP"}})
+    replay.add(
+        Conn(client="till", account="X"),
+        Conn(client="app", account="EDGE"),
+        Sub(client="app", sid=1, subject="x.news"),
+        Pub(id="1", client="till", subject="news"),
+        Hop(id="1", step="in", place="n1", account="X", subject="news"),
+        Hop(id="1", step="export", place="n1", account="EDGE", subject="news", to="x.news"),
+    )
+    (verdict,) = select_shown(replay.state).verdicts
+    assert verdict.matched

@@ -440,7 +440,7 @@ class _Trace:
         """Return the queue members' verdicts, in the groups from which the server picks one."""
         # The server picks among all matching subscriptions with one queue name, whatever their patterns. That
         # includes those in an account that imports the subject as a stream.
-        served_apart = {h.account for h in self.message.hops if h.step == "import"}
+        served_apart = {h.account for h in self.crossings if h.step == "import"}
         members: dict[tuple[str, str, bool], list[Verdict]] = {}
         for v in verdicts:
             if v.sub.queue:
