@@ -374,7 +374,7 @@ class StreamSource:
         return tracked
 
     def _end_stream(self, name: str, by: float) -> TrackedStream | None:
-        """Stop tracking a stream that was gone by a tape time, append its last Drops, and return it."""
+        """Stop tracking a stream that was gone by a tape time, append its last Drops, return it if any."""
         tracked = self._streams.pop(name, None)
         if tracked is not None:
             tracked.end(by)

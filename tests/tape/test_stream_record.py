@@ -176,6 +176,7 @@ def test_counted_removal_stays_in_doubt_while_earlier_drops_are_late():
     script.store(*range(1, 9))
     script.report({5, 6, 7, 8}, 8)
     script.drop("max_msgs_per_subject", 0, count=1)
+    script.report({5, 6, 7, 8}, 8)  # it lags
     script.report({5, 7, 8}, 8)
     script.drop("max_msgs_per_subject", 1, 4)
     assert script.record.messages == 3 and not script.record.surely_holds(6)

@@ -152,7 +152,10 @@ def test_counter_mismatch_is_shown_only_if_it_persists():
     story.report(0, 1, name="audit")
     story.wait(2)
     story.draw()
-    story.emit(Server(name="n2", state="down"))  # its group may have no quorum, and so send no reports
+    story.emit(Server(name="n2", state="down"))
+    assert delta in keyed(story.draw())
+    # With replicas, it may have no quorum, and so send no reports.
+    story.emit(Snap(what="group", data={"stream": "ORDERS", "consumer": "billing", "group": "C-1"}))
     assert delta not in keyed(story.draw())
     story.emit(Server(name="n1", state="down"))
     assert delta not in keyed(story.draw())

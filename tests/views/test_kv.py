@@ -150,7 +150,7 @@ def test_a_delete_is_a_revision_and_older_values_stay() -> None:
     key = story.bucket.keys["a"]
     assert (key.value, key.kept, [e.op for e in key.entries]) == (None, 2, ["put", "del"])
     assert story.bucket.live == []
-    assert mentions(summary(kv, story.state), 2)
+    assert mentions(summary(kv, story.state), 2, "2 of its")
 
 
 def test_purge_removes_earlier_revisions() -> None:

@@ -184,6 +184,9 @@ class Scorer:
                 f"{crash}. It had acked it on receipt, so the server did not deliver it again.",
             )
         status = self._ledger.status(consumer, seq) if consumer and seq else ""
+        record = self._ledger.ensure_stream(worker.stream)
+        if consumer and seq and consumer.delivered < seq <= record.doubted and record.holds(seq):
+            return None  # it may still be waiting
         if status == "stored" or status in WAITING:
             cell = consumer.cells.get(seq) if consumer and seq else None
             if not (step.died_with and consumer and cell and consumer.last_chance(cell)):
@@ -200,7 +203,7 @@ class Scorer:
             return "settings", f"{crash}. With ack policy all, a later order's ack covered it too."
         if not seq:
             return "settings", f"The stream {stream} did not keep {name}, so it was never {done}."
-        if not self._ledger.ensure_stream(worker.stream).holds(seq):
+        if not record.holds(seq):
             return "settings", f"The stream {stream} removed {name} before it was {done}."
         return "settings", f"The {label} did not deliver {name}, so it was never {done}."
 

@@ -20,9 +20,10 @@ async def request_user_info(request: Callable[[], Awaitable[Json | None]], serve
     Returns an empty dict if there is no reply, or none from that server.
     """
     for attempt in range(MAX_ATTEMPTS):
+        if attempt:
+            await asyncio.sleep(0.001 * 2**attempt)  # a busy server can lose many quick attempts in a row
         reply = await request() or {}
         server = reply.get("server")
         if not isinstance(server, dict) or server.get("id") == server_id:
             return reply
-        await asyncio.sleep(0.001 * 2**attempt)  # a busy server loses many quick attempts in a row
     return {}

@@ -351,8 +351,8 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     def status(self, consumer: Consumer, seq: int) -> str:
         """Return a message's status at a consumer: a cell state, "stored" (undelivered) or "settled".
 
-        A pending message without a cell is "flight". Return "" if the message is gone or not known to belong
-        to this consumer.
+        A pending message without a cell is "flight". Return "" if the message is gone, may be gone
+        undelivered, or is not known to belong to this consumer.
         """
         cell = consumer.cells.get(seq)
         if cell is not None:

@@ -169,7 +169,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
         self.disproved = surplus if is_current else min(self.disproved, surplus)
         if self.doubted and self.unlocated > unlocated:
             self.doubted = self.last
-        self._clear_doubt()
+        if t - self.dropped >= LAG or self._count_unexplained() <= 0:
+            self._clear_doubt()
 
     def _clear_doubt(self) -> None:
         if self.doubted and (self.doubted < self.first or not self.unlocated):

@@ -77,9 +77,11 @@ def find_mismatches(state: State, consumer: Consumer) -> dict[str, tuple[int, in
         state.now - max(consumer.changed, consumer.file_read_at) > IDLE_AFTER
         and state.now - stream.active > IDLE_AFTER
     )
-    has_fault = state.ledger.reach.blocked or any(
-        status not in ("up", "removed") for status in state.servers.values()
-    )
+    reach = state.ledger.reach
+    # A consumer with replicas also stops reporting when it loses its quorum.
+    is_alone = consumer.key not in reach.groups and consumer.place in state.servers
+    statuses = [state.servers[consumer.place]] if is_alone else state.servers.values()
+    has_fault = (reach.blocked and not is_alone) or any(each not in ("up", "removed") for each in statuses)
     if not quiet or consumer.reported_at < 0 or has_fault:
         return {}
     cells = as_counters(compute_totals(state, consumer))

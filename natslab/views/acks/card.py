@@ -137,10 +137,11 @@ class Card:
             return f"Ack pending at {name}; its deliveries are not recorded."
         if is_excluded(self.state, self.consumer, self.seq):
             return f"{name} does not deliver this message."
-        if self.seq > self.consumer.delivered and not self.state.streams[self.consumer.stream].holds(
-            self.seq
-        ):
+        stream = self.state.streams[self.consumer.stream]
+        if self.seq > self.consumer.delivered and not stream.holds(self.seq):
             return f"The message is not in the stream, so {name} will not deliver it."
+        if self.consumer.delivered < self.seq <= stream.doubted:
+            return f"{name} has not delivered this message, which may have been removed."
         return f"natslab does not know whether this message was for {name}."
 
     # --- the timeline ----------------------------------------------------------------------------

@@ -21,7 +21,7 @@ def describe_consumer(state: State, group: Group) -> str:
     if may_have_redelivered(state, group):
         lead = f"Consumer {name} made {pluralize(total, 'delivery', 'deliveries')}"
     shares = [f"{format_int(n)} to {short_name(label)}" for label, n in group.members.items()]
-    others = {"earlier clients": group.evicted_count, "unobserved clients": unattributed}
+    others = {"earlier clients": group.evicted_count, "unknown clients": unattributed}
     shares += [f"{format_int(n)} to {who}" for who, n in others.items() if n]
     if len(shares) == 1:
         return f"{lead} to {short_name(next(iter(group.lanes)))}."
