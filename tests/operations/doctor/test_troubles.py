@@ -112,7 +112,7 @@ def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatc
         monkeypatch.setattr(servers, "RESTART_GRACE", 60.0)
         shop.kill("e3")
         assert not rules_and_names(attached)
-        assert attached.view("overview").describe() == snapshot
+        assert mentions(attached.view("overview").describe(), "LONE")  # and SAFE, if e3 was its leader
         monkeypatch.setattr(servers, "RESTART_GRACE", 3.0)
 
         def only_finding(attached):
