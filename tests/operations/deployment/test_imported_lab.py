@@ -208,8 +208,8 @@ def test_an_account_behind_a_leafnode_is_not_blamed_for_a_miss(write, start):
     lab = start(write("hub.conf", hub), write("leaf.conf", leaf))
 
     def explain(subject):
-        said = [lab.view(name, subject).describe() for name in ("routing", "journey")]
-        return [*said, lab.run(f"natslab why {subject}").text()]
+        summaries = [lab.view(name, subject).describe() for name in ("routing", "journey")]
+        return [*summaries, lab.run(f"natslab why {subject}").text()]
 
     # Imported from SHOP, or published in the account that the leafnode calls EDGE.
     for topic, user in (("news", "till"), ("own", "clerk")):
