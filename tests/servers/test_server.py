@@ -166,12 +166,13 @@ def test_killed_from_outside_is_noticed(fleet: Fleet, wait_for: WaitFor) -> None
     heard: list[StateChange] = []
     fleet.listen(heard.append)
     os.kill(server.pid, signal.SIGKILL)
-    wait_for(lambda: server.state == "down")
+    wait_for(lambda: heard)  # listeners are called after the state has changed
+    assert server.state == "down"
     assert [(c.name, c.state, c.why) for c in heard] == [("n1", "down", "terminated by SIGKILL")]
     assert abs(heard[0].at - time.time()) < 30
     run(server.start())
     os.kill(server.pid, signal.SIGTERM)
-    wait_for(lambda: server.state == "down")
+    wait_for(lambda: heard[-1].state == "down")
     assert heard[-1].why.endswith("code 0")
 
 
@@ -224,7 +225,7 @@ def test_lame_duck_notifies_clients_and_then_stops(fleet: Fleet, wait_for: WaitF
 
     with_client(fleet, told)
     # The server exits once its last client has disconnected.
-    wait_for(lambda: server.state == "down")
+    wait_for(lambda: heard[-1][0] == "down")
     assert [state for state, _ in heard] == ["lame duck", "frozen", "lame duck", "down"]
     assert heard[-1][1] == "lame duck"
     run(server.start())

@@ -206,7 +206,7 @@ def test_a_killed_supervisor_takes_the_servers_with_it(alive: Alive, wait_for: W
     fleet.listen(heard.append)
     os.kill(mine.pid, signal.SIGKILL)
     wait_for(lambda: not alive(pid))
-    wait_for(lambda: server.state == "down")
+    wait_for(lambda: heard)
     assert [(change.state, change.why) for change in heard] == [("down", "its supervisor died")]
     with pytest.raises(ServerError, match="has died"):
         run(server.start())
