@@ -7,7 +7,7 @@ from html import escape
 
 import msgspec
 
-from natslab.drawing.svg import STATIC
+from natslab.drawing.attributes import STATIC
 from website.playground_recording import Story
 
 SCRIPT = "_static/playground-recording.js"  # a script, because a page that was opened from disk may not fetch

@@ -4,14 +4,16 @@ scene    the vocabulary: Scene, its marks, flights, legend, and the classes that
 pen      short constructors for marks: label, rect, circle, path
 glyphs   symbols that several views and the legend share
 shapes   SVG paths: rounded polylines, crosses, translation
-text     measuring text; sanitising untrusted text and cutting it to a width
+text     measuring, sanitising and wrapping text
+boxes    layout by content: wrapped text, stacks, rows and panels that measure themselves
 layout   positions: columns, rows, collision checks
 header, legend    the marks that surround a view's own in every picture
-svg      rendering a scene as a static image
+svg, attributes   rendering a scene as a static image that needs no style sheet
 
 The names imported here are for programs that draw their own scenes.
 """
 
+from natslab.drawing.attributes import STATIC
 from natslab.drawing.pen import label
 from natslab.drawing.scene import (
     NARROW,
@@ -29,7 +31,7 @@ from natslab.drawing.scene import (
     walk,
 )
 from natslab.drawing.shapes import points_path
-from natslab.drawing.svg import STATIC, to_svg
+from natslab.drawing.svg import to_svg
 from natslab.drawing.text import shorten, text_width
 
 __all__ = [

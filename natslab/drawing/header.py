@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from natslab._util.text import pluralize
 from natslab.drawing.pen import Pen, circle, label, path
-from natslab.drawing.scene import HEAD, RISE, WIDTH, Group, Mark, Scene
+from natslab.drawing.scene import MARGIN, TOP, WIDTH, Group, Mark, Scene
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import shorten, text_width, wrap_runs
 
 BUTTONS_WIDTH = 142  # reserved for the renderer's buttons in a narrow header
 WIDE_BUTTONS_WIDTH = 260  # and in a wide one
-BADGE_WIDTH = 86  # of the badge for an external system
+MAX_LINES = 6  # of a headline or a note
+MIN_LARGE_WIDTH = 520  # of a scene whose headline has the large type
+BADGE_WIDTH = 92  # of the badge for an external system
 
 
 def header(scene: Scene) -> list[Mark]:
@@ -64,7 +66,7 @@ def _external_badge(x: float) -> Mark:
         "shackle", translate_path("M-2.2 0V-2A2.2 2.2 0 0 1 2.2 -2V0", x + 14, 22.5), "edge ink none", 1.25
     )
     pen.rect("lock", x + 10, 22, 8, 6.5, "fill ink", 1.2)
-    pen.label("words", x + 50, 27.5, "external", "t11 w6 middle")
+    pen.label("words", x + 54, 27.5, "external", "t12 w6 middle")
     return pen.group(
         "This is an external NATS system. Clicking in a view never changes it, and commands that would "
         "change it require -f."
@@ -89,38 +91,28 @@ def _eye_icon(x: float) -> list[Mark]:
     return [path("head/eye", d, "edge ink3 none"), circle("head/pupil", x + 7, 23.8, 1.9, "fill ink3")]
 
 
-def headline(scene: Scene) -> list[Mark]:
-    """Return the marks for a scene's headline (`sentence`) and note; wrapped if the scene is narrow."""
-    if scene.width != WIDTH:
-        return _wrapped_headline(scene)
-    marks: list[Mark] = []
-    base = 76 if scene.note else 84  # a single line is centred in the space for two
-    if scene.sentence:
-        runs = [(t, ("t15 w6 " if "mono" in c else "t16 w5 ") + c) for t, c in scene.sentence]
-        marks.append(label("sentence", 24, base, [(t, c.strip()) for t, c in runs]))
-    if scene.note:
-        runs = [(t, ("t12 ink2 " if "mono" in c else "t13 ink2 ") + c) for t, c in scene.note]
-        marks.append(label("note", 24, 99, [(t, c.strip()) for t, c in runs]))
-    return marks
+def lay_out_headline(scene: Scene, *, is_static: bool = False) -> tuple[list[Mark], float]:
+    """Return a scene's headline and note as a group of lines each, and the y at which their area begins.
 
-
-def _wrapped_headline(scene: Scene) -> list[Mark]:
-    """Return a narrow scene's headline and note as one group each, wrapped to at most two lines.
-
-    An empty one gets no group.
+    The area ends above the view's marks. A live picture keeps room for the usual number of lines, so that it
+    does not jump when the text changes.
     """
-    max_width = scene.width - 48
-    sentence = wrap_runs(
-        [(t, f"{'t14 w6' if 'mono' in c else 't15 w5'} {c}".strip()) for t, c in scene.sentence], max_width, 2
+    size = 18 if scene.width >= MIN_LARGE_WIDTH else 16
+    texts = [
+        ("sentence", scene.sentence, f"t{size} w5", f"t{size - 2} w6", size + 5),
+        ("note", scene.note, "t13 ink2", "t12 ink2", 18),
+    ]
+    lines: dict[str, list[Mark]] = {}
+    y = 0.0
+    for key, runs, font, mono, pitch in texts:
+        styled = [
+            (text, f"{mono if 'mono' in classes else font} {classes}".strip()) for text, classes in runs
+        ]
+        for i, line in enumerate(filter(None, wrap_runs(styled, scene.width - 2 * MARGIN, MAX_LINES))):
+            y += pitch + 3 * (key == "note" and not i)
+            lines.setdefault(key, []).append(label(f"{key}/{i}", MARGIN, y - 5, line))
+    usual = 0 if is_static else (1 if scene.width == WIDTH else 2) * (size + 5) + 21
+    top = TOP - 14 - max(y, usual)
+    return [Group(key=key, marks=labels, y=top) for key, labels in lines.items()], top - (
+        2 if is_static else 10
     )
-    note = wrap_runs([(t, f"t12 ink2 {c}".strip()) for t, c in scene.note], max_width, 2)
-    lines = [("sentence", line, 20) for line in sentence if line]
-    lines += [("note", line, 17 if i else 21) for i, line in enumerate(note) if line]
-    y = HEAD - RISE + 28.0
-    marks: dict[str, list[Mark]] = {}
-    for i, (key, runs, pitch) in enumerate(lines):
-        y += pitch if i else 0
-        labels = marks.setdefault(key, [])
-        labels.append(label(f"{key}/{len(labels)}", 24, y, runs))
-    offset = max(0.0, (HEAD - RISE + 86 - y) / 2)  # centre the lines if there are fewer than four
-    return [Group(key=key, marks=labels, y=min(offset, 14)) for key, labels in marks.items()]

@@ -3,11 +3,10 @@
 The browser's renderer draws and animates any Scene by key; `to_svg` draws it as a static image. A mark's
 `key` names the entity, not its position (`srv/n1`, `msg/c/1/5@w1`), so that it can move. `classes` come from
 the closed list below, which matches the selectors of `static/stage.css`; colours are defined only there.
-Coordinates are pixels in a picture that is 900 wide, or 480 if narrow.
+Coordinates are pixels on the screen: a picture may be enlarged, but it is never scaled down.
 
-A scene's own marks begin at y = 110, below the header and the text, and leave the bottom free: header,
-headline, note and legend are added to them. In a narrow picture the text takes more lines and grows upwards:
-the picture begins at y = -30, and the view's marks stay where they are.
+A scene's own marks begin at y = TOP, and leave the bottom free: header, headline, note and legend are added
+to them. A text that needs more lines grows upwards, so the view's marks stay where they are.
 """
 
 from __future__ import annotations
@@ -17,9 +16,12 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-WIDTH = 900
-NARROW = 480  # the width when less than 720 pixels are available
-RISE = 30  # how much higher a narrow picture begins, for two more lines of text
+WIDTH = 900  # of the widest layout
+NARROW = 480  # of a fixed layout, when less than WIDTH is available
+MIN_WIDTH = 340  # of the narrowest fluid layout
+PICTURE_WIDTH = 600  # available to a static picture, which has to fit a notebook beside the pane
+MARGIN = 24  # to the left and right of a view's marks
+TOP = 116  # y at which a view's marks begin
 HEAD = 44  # height of the header
 RECENTLY = 1.5  # seconds for which a message's flight stays in the scene
 
@@ -33,7 +35,7 @@ NEUTRALS = frozenset("ink ink2 ink3 line hair ground floor panel panel2 raised o
 #: is background X whatever the edge is; none: no fill.
 PAINT = frozenset("fill edge on none base-ground base-floor base-panel base-panel2 base-raised".split())
 #: Typography.
-TYPE = frozenset("t11 t12 t13 t14 t15 t16 t20 mono w5 w6 num middle end strike under".split())
+TYPE = frozenset("t11 t12 t13 t14 t15 t16 t18 t20 mono w5 w6 num middle end strike under".split())
 #: Everything else. halo: a background-coloured outline for legibility; way: a message's path; ring: the
 #: selection; ghost: removed or not yet there; wall: a cut link; faint: 30 %; later: 50 %; button: a click
 #: runs the mark's first action, or else asks Why?; menu: a click shows its actions beside it; card: a click
@@ -187,7 +189,7 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     view: str
     title: str
     height: float  # header included, legend excluded
-    width: int = WIDTH  # or NARROW
+    width: int = WIDTH
     now: float = 0.0
     mode: str = "live"
     lab: str = "lab"
@@ -202,11 +204,6 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     controls: list[Action] = []  # buttons under the picture, in live views only
     leads: str = ""  # the group whose leaders the scrubber shows as bands
     burst: Burst | None = None
-
-    @property
-    def top(self) -> float:
-        """The y at which the area below the header begins."""
-        return HEAD if self.width == WIDTH else HEAD - RISE
 
 
 def walk(marks: Iterable[Mark]) -> Iterator[Mark]:

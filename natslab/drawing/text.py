@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 import unicodedata
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 
 from natslab._util.text import pluralize
@@ -13,21 +13,40 @@ from natslab._util.text import pluralize
 Run = tuple[str, str]  # (text, classes)
 SENTENCE, NOTE = 85, 105  # characters that always fit in a headline, and in the note below it
 MAX_PAYLOAD_CHARS = 60
+MAX_NAME_CHARS = 120  # of a name or subject that is shown whole
 MONO_EM = 0.61
 #: Widths in hundredths of an em in DejaVu Sans, the widest common face, by the characters that have them.
 _WIDTHS = {
     28: "ijlI'J", 32: " ,.·’", 35: "-/\\:;|f", 40: "!()[]rt", 51: "`*_?s–\"", 59: "Fckvxyz", 61: "TYPaeo",
-    64: "bdghnpquLES$ABCKRVXZ{}0123456789", 78: "DGHNOQU&", 84: "+<=>#~^×±≈→⇒w", 99: "mMW@%—…",
+    64: "bdghnpquLES$ABCKRVXZ{}0123456789",
+    78: "DGHNOQU&ÇÐÑÒÓÔÕÖØÙÚÛÜĞΗΘΝΟΠΦΨΩДИЙКЛНОПСЦЭЯдмъы", 84: "+<=>#~^×±≈→⇒w✓✕",
+    92: "ΜωМФЪЫжфшщюљњ", 99: "mMW@%—…Ææ", 109: "ŒœЖШЩЮ",
 }  # fmt: skip
 _EM = {c: n / 100 for n, cs in _WIDTHS.items() for c in cs} | dict.fromkeys("ABCKRVXZ", 0.7)
 SLACK, BOLD, OTHER = 1.04, 1.16, 0.66
+#: Where a line may end, from the best place to the worst. Digits in groups, and accents, stay together.
+_BREAKS = [
+    re.compile(pattern)
+    for pattern in (
+        r"(?<= )(?<!\d (?=\d{3}\b))(?! )",
+        r"(?<=\.)(?! )",
+        r"(?<=[-_/:@,])(?! )|(?<=[a-z])(?=[A-Z][a-z])",
+        r"(?<=.)(?![ \u0300-\u036f\u2069])",
+    )
+]
+_MAX_WRAPPED = 2_000  # characters of a run; no more fit into any text's lines
+
+
+@lru_cache(maxsize=512)
+def font_size(classes: str) -> int:
+    """Return the size in pixels of text with these classes."""
+    return next((int(c[1:]) for c in classes.split() if re.fullmatch(r"t\d\d", c)), 13)
 
 
 @lru_cache(maxsize=8192)
 def text_width(text: str, classes: str) -> float:
     """Return the pixels to reserve for `text` in these classes; an upper bound for all common fonts."""
-    names = classes.split()
-    size = next((int(c[1:]) for c in names if re.fullmatch(r"t\d\d", c)), 13)
+    names, size = classes.split(), font_size(classes)
     text = text.replace("\u2068", "").replace("\u2069", "")  # bidi isolates have no width
     # fsum, because sum() rounds differently since Python 3.12, which would move marks between versions.
     if "mono" in names:
@@ -96,7 +115,7 @@ def isolate(text: str) -> str:
     return text
 
 
-def short_name(text: str, max_chars: int = 18) -> str:
+def short_name(text: str, max_chars: int = MAX_NAME_CHARS) -> str:
     """Return untrusted text sanitised, and cut with an ellipsis to at most `max_chars` characters.
 
     Right-to-left text is then wrapped in bidi isolates.
@@ -155,28 +174,47 @@ def ago(seconds: float) -> str:
 def wrap_runs(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]]:
     """Return the runs as at most `max_lines` lines of `width` pixels; overflow becomes an ellipsis.
 
-    Each line is a list of (text, classes) runs; no text gives one empty line.
+    Lines end after a space. A word that is wider than a line wraps after a dot, or else after other
+    punctuation, or else anywhere. Each line is a list of runs; no text gives one empty line.
     """
-    words = [(word, c) for text, c in runs for word in re.findall(r"\s*\S+|\s+$", text)]
+    if sum(len(text) for text, _ in runs) * 3 < width and runs_width(runs) <= width:
+        return [[run for run in runs if run[0]]]
     lines: list[list[Run]] = [[]]
     remaining = width
-    for i, (word, c) in enumerate(words):
-        word_width = text_width(word, c)
-        if word_width > remaining and lines[-1] and word[:1].isspace() and len(lines) < max_lines:
-            text, classes = lines[-1][-1]
-            lines[-1][-1] = (text + " ", classes)
+    for piece in _split_to_fit(runs, width, 0):
+        if lines[-1] and _visible_width(piece) > remaining:
+            if len(lines) == max_lines:
+                lines[-1] = _truncate_line([*lines[-1], *piece], width)
+                break
             lines.append([])
-            word = word.lstrip()
-            remaining, word_width = width, text_width(word, c)
-        if word_width > remaining:
-            rest = word + "".join(w for w, _ in words[i + 1 :])
-            lines[-1] = _truncate_line([*lines[-1], (shorten(rest, width, c).removesuffix("…"), c)], width)
-            break
-        remaining -= word_width
-        if lines[-1] and lines[-1][-1][1] == c:
-            word = lines[-1].pop()[0] + word
-        lines[-1].append((word, c))
+            remaining = width
+        remaining -= runs_width(piece)
+        for text, classes in piece:
+            is_same = lines[-1] and lines[-1][-1][1] == classes
+            lines[-1].append((lines[-1].pop()[0] + text if is_same else text, classes))
     return lines
+
+
+def _split_to_fit(runs: Sequence[Run], width: float, level: int) -> Iterator[list[Run]]:
+    """Yield the pieces between which lines may end, using the later `_BREAKS` only for those too wide."""
+    pieces: list[list[Run]] = [[]]
+    for text, classes in runs:
+        for i, part in enumerate(_BREAKS[level].split(text[:_MAX_WRAPPED])):
+            if i:
+                pieces.append([])
+            if part:
+                pieces[-1].append((part, classes))
+    for piece in filter(None, pieces):
+        if level + 1 < len(_BREAKS) and _visible_width(piece) > width:
+            yield from _split_to_fit(piece, width, level + 1)
+        else:
+            yield piece
+
+
+def _visible_width(piece: list[Run]) -> float:
+    """Return the width of runs without a trailing space, which may hang over the end of a line."""
+    text, classes = piece[-1]
+    return runs_width([*piece[:-1], (text.rstrip(" "), classes)])
 
 
 def _truncate_line(line: list[Run], width: float) -> list[Run]:

@@ -10,7 +10,7 @@ import anywidget
 import traitlets
 from IPython.core.getipython import get_ipython
 
-from natslab.drawing.svg import STATIC
+from natslab.drawing.attributes import STATIC
 from natslab.playback.presence import PRESENCE
 
 

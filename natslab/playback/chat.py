@@ -11,7 +11,7 @@ import anywidget
 import traitlets
 from tornado.websocket import WebSocketClientConnection, WebSocketError
 
-from natslab.drawing.svg import STATIC
+from natslab.drawing.attributes import STATIC
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.card import stylesheets

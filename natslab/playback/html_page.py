@@ -24,8 +24,9 @@ from natslab import frontend
 from natslab._util.files import write_atomic
 from natslab._util.generated import check_outputs, writing_output
 from natslab._util.text import join_names
+from natslab.drawing.attributes import STATIC
 from natslab.drawing.scene import NARROW
-from natslab.drawing.svg import STATIC, to_svg
+from natslab.drawing.svg import to_svg
 from natslab.errors import LabError
 from natslab.playback.player import READ_BATCH, Player
 from natslab.playback.scene_diff import SceneEncoder
@@ -456,7 +457,7 @@ def export(
         with writing_output(target, force=force) as out:
             page_data, figures = PageData(), []
             for player in players:
-                svg = to_svg(player.scene(mode="paused"), patterns=True)
+                svg = to_svg(player.scene(mode="paused", detail=False), patterns=True)
                 summary = html.escape(" ".join(s for s in player.describe() if s))
                 figures.append(
                     f"<noscript>{svg}<p>{summary}</p></noscript>{placeholder(**page_data.add(player))}"

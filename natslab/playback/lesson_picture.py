@@ -24,15 +24,15 @@ class LessonPicture(Picture):
 
     _replaying: LessonPicture | None = None  # only one, because the views of a tape share its cursor
 
-    def __init__(self, view: View, *, film: bool, detail: bool) -> None:
-        picture = view.film() if film else view.picture()
+    def __init__(self, view: View, *, film: bool, detail: bool, width: int) -> None:
+        picture = view.film() if film else view.picture(detail=True, width=width)
         super().__init__(picture.name, picture.text, picture.svg, picture._extra_mime, picture._origin)
         tape = view.player.tape
         self._view, self._until = view, tape.head if film else tape.pictures[-1]
         self._display_id = uuid.uuid4().hex
         self._images = {True: self.svg}  # by whether they have the details
         if view.player.has_simple_level and not film:
-            scene = view.player.scene(self._until, mode="paused", detail=False)
+            scene = view.player.scene(self._until, mode="paused", width=width, detail=False)
             self._images[False] = to_svg(scene, patterns=False)
         self._begins_in_detail = detail
         self.svg = self._images.get(detail, self.svg)

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from natslab.drawing.scene import NARROW, WIDTH
-from natslab.drawing.text import sanitize_text, shorten, wrap_runs
+from natslab.drawing.scene import MARGIN, NARROW
+from natslab.drawing.text import sanitize_text, wrap_runs
 from natslab.tape.observations import Observation, Significance, merge_similar
 from natslab.tape.observations.story import is_turning_point
 from natslab.tape.order import Position
@@ -28,7 +28,6 @@ _STAGES = (
 #: The kinds of observation through which a message in a stream passes, in order.
 _LIFE = ("stored", "delivered", "handled", "acked", "removed")
 _HEADLINE, _NOTE = "t15 w5", "t12"
-_WIDE = {_HEADLINE: "t16", _NOTE: "t13"}
 _COMMON_WORD = re.compile(r"^(?:A|The|You|Account|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
 #: The kind of an observation -> the kinds whose text repeats it
 _IMPLIED = {
@@ -49,7 +48,7 @@ class Captioned(Position):
         """Append sentences if they fit. Below a view's own headline, they replace its note."""
         if self.sentences and _split(self.sentences + sentences):
             self.sentences += sentences
-        elif not self.sentences and _fits(note := " ".join(sentences), _NOTE, NARROW):
+        elif not self.sentences and _fits(note := " ".join(sentences), _NOTE):
             self.remark = note
 
 
@@ -67,39 +66,28 @@ class Beat(NamedTuple):
 
 
 @functools.lru_cache(1024)
-def _fits(text: str, font: str, width: int) -> bool:
-    """Return whether a headline or note is drawn whole in a scene of this width."""
-    if width == WIDTH:
-        return shorten(text, WIDTH - 48, _WIDE[font]) == text
-    drawn = "".join(part for line in wrap_runs([(text, font)], NARROW - 48, 2) for part, _ in line)
-    return drawn.replace(" ", "") == text.replace(" ", "")
+def _fits(text: str, font: str, lines: int = 2) -> bool:
+    """Return whether a text takes at most this many lines of a narrow scene."""
+    return len(wrap_runs([(text, font)], NARROW - 2 * MARGIN, lines + 1)) <= lines
 
 
-def _split(sentences: tuple[str, ...], width: int = NARROW) -> tuple[str, str] | None:
-    """Return sentences as a scene's headline and note; None if they do not fit."""
+def _split(sentences: tuple[str, ...]) -> tuple[str, str] | None:
+    """Return sentences as a scene's headline and note; None if either would be too long."""
     for count in range(1, len(sentences) + 1):
         headline, note = " ".join(sentences[:count]), " ".join(sentences[count:]).strip()
-        if _fits(headline, _HEADLINE, width) and _fits(note, _NOTE, width):
+        if _fits(headline, _HEADLINE) and _fits(note, _NOTE):
             return headline, note
     return None
 
 
-def lay_out(sentences: tuple[str, ...], state: str, width: int) -> tuple[str, str]:
+def lay_out(sentences: tuple[str, ...], state: str) -> tuple[str, str]:
     """Return a headline and a note with the sentences, and with the view's own `state` if there is room."""
-    if lines := _split((*sentences, state), width) or _split(sentences, width):
-        return lines
-    # The text runs on into the note. If it is still too long, its end is kept, which is the cause.
-    words = " ".join(sentences).split(" ")[:120]
-    counts = [i for i in range(1, len(words) + 1) if _fits(" ".join(words[i:]), _NOTE, width)]
-    count = max((i for i in counts if _fits(" ".join(words[:i]), _HEADLINE, width)), default=counts[0])
-    headline, note = " ".join(words[:count]), " ".join(words[count:])
-    return shorten(headline, WIDTH - 48, _WIDE[_HEADLINE]) if width == WIDTH else headline, note
+    return _split((*sentences, state)) or _split(sentences) or (sentences[0], " ".join(sentences[1:]))
 
 
-def fits_whole(sentences: tuple[str, ...]) -> bool:
-    """Return whether a caption is drawn in the pane without a cut."""
-    headline, note = lay_out(sentences, "", NARROW)
-    return _fits(headline, _HEADLINE, NARROW) and _fits(note, _NOTE, NARROW)
+def is_brief(sentences: tuple[str, ...]) -> bool:
+    """Return whether a caption takes no more than the usual lines above a picture."""
+    return _fits(" ".join(sentences), _HEADLINE, 4) or _split(sentences) is not None
 
 
 def to_sentences(observation: Observation) -> tuple[str, ...]:
@@ -163,7 +151,7 @@ def _add_meanings(steps: list[Beat]) -> list[Beat]:
     for step in steps:
         longer = (*step.sentences, step.meaning)
         is_new = step.meaning and not any(step.meaning in each.sentences for each in result)
-        fits = is_new and _split(longer) and (_split(longer, WIDTH) or not _split(step.sentences, WIDTH))
+        fits = is_new and _split(longer)
         result.append(step._replace(sentences=longer) if fits else step)
     return result
 

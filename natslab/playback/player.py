@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 
 from natslab._util import plugins
-from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
+from natslab.drawing.scene import PICTURE_WIDTH, WIDTH, Scene, read_only
 from natslab.playback.narration import Captioned, lay_out, to_sentences
 from natslab.playback.spill import Spill, Spilled
 from natslab.tape.cursor import BURST_GAP
@@ -159,11 +159,11 @@ class Player(Reader):
     ) -> Scene:
         """Draw and return the scene right after event `n` (by default the newest).
 
-        `now` is the time shown in tape seconds, by default that of the last event. `width` is WIDTH or
-        NARROW; a view that cannot be narrow ignores it. For an attached NATS only read-only actions remain.
-        Without `detail`, a view that has a simple level draws that, by default at the narrow width.
+        `now` is the time shown in tape seconds, by default that of the last event. `width` is the available
+        width in pixels. Without `detail`, a view that has a simple level draws that, by default as for a
+        static picture. For an attached NATS only read-only actions remain.
         """
-        width = width or (NARROW if self.has_simple_level and not detail else WIDTH)
+        width = width or (WIDTH if detail else PICTURE_WIDTH)
         with self._displayed_state(n, now, mode, selection, width, detail) as state:
             scene: Scene = self.view.draw(state)
             self._write_caption(scene, state, n)
@@ -186,7 +186,7 @@ class Player(Reader):
         if sentences := self._find_sentences(state, n):
             own = "".join(text for text, _ in scene.sentence)
             is_redundant = not getattr(self.view, "DESCRIBES_STATE", True)
-            headline, note = lay_out(sentences, "" if is_redundant else own, scene.width)
+            headline, note = lay_out(sentences, "" if is_redundant else own)
             scene.sentence, scene.note = [(headline, "")], [(note, "")] * bool(note)
         if isinstance(n, Captioned) and n.remark:
             scene.note = [(n.remark, "")]
@@ -356,8 +356,7 @@ class Player(Reader):
             saved = state.now, state.mode, state.selection, state.width
             state.now, state.mode, state.selection = max(state.now, now or 0.0), mode, selection
             state.detail = detail or not self.has_simple_level
-            is_wide_simple = width == WIDTH and hasattr(self.view, "WIDE_SIMPLE")
-            state.width = width if state.detail or is_wide_simple else NARROW
+            state.width = views.choose_width(self.view, width, state.detail)
             try:
                 yield state
             finally:

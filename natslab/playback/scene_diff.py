@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from natslab.drawing.header import header, headline
+from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import WIDTH, Scene
 
@@ -49,10 +49,11 @@ class SceneEncoder:
         """
         if scene.width != self._chrome.get("width", WIDTH):
             self.reset()
-        marks = [*headline(scene), *scene.marks]
+        headline, top = lay_out_headline(scene)
+        marks = [*headline, *scene.marks]
         encoded = {m.key: _json.encode(m) for m in marks}
         flights = {f.key: _json.encode(f) for f in scene.flights}
-        chrome = self._chrome_of(scene)
+        chrome = {**self._chrome_of(scene), "top": top}
         full = not self._chrome
         new_flights = {k: d for k, d in flights.items() if self._flights.get(k) != d}
         # Besides the changed marks, a frame holds flights, the chrome, and the keys of deletions and of the
@@ -111,10 +112,9 @@ class SceneEncoder:
             marks = legend_marks(scene)
             self._legend = (inputs, msgspec.to_builtins(marks), legend_height(marks))
         (_, head), (_, legend, foot) = self._header, self._legend
-        narrow = {"width": scene.width, "top": scene.top} if scene.width != WIDTH else {}
         return {
             "view": scene.view, "title": scene.title, "height": scene.height, "foot": foot,
-            **narrow, "lab": scene.lab, "said": summary.strip(), "head": head, "legend": legend,
+            "width": scene.width, "lab": scene.lab, "said": summary.strip(), "head": head, "legend": legend,
             "controls": msgspec.to_builtins(scene.controls) if self._controls else [],
             "burst": msgspec.to_builtins(scene.burst) if scene.burst and self._controls else None,
         }  # fmt: skip

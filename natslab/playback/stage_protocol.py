@@ -19,7 +19,7 @@ import msgspec
 from natslab._util import plugins
 from natslab._util.drawing_time import DRAWING_TIME
 from natslab._util.kernel_load import KernelLoad
-from natslab.drawing.scene import NARROW, WIDTH, Action, Burst, walk
+from natslab.drawing.scene import WIDTH, Action, Burst, walk
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.message_fate import explain_message
@@ -121,10 +121,10 @@ class FrameSender:
         self._act = act
         self._watched = watched or (lambda by: None)
         self._seq = 0
-        self._renderers: dict[str, bool] = {}  # renderer id -> whether it is narrow
+        self._renderers: dict[str, int] = {}  # renderer id -> its available width
         self._tables: set[str] = set()  # ids of the renderers that show the table
         self._off_screen: set[str] = set()  # ids of the renderers that are scrolled away or hidden
-        self._detail = True
+        self.is_detailed = True  # the level that the renderers last asked for
         self._replay: asyncio.Task[None] | None = None  # finds the steps; kept while they are shown
         self._steps: dict[int, int] = {}  # their positions, each with its caption
         self._over = False  # the end of the tape has been sent
@@ -185,8 +185,8 @@ class FrameSender:
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
         if op == "hello":
-            self._renderers[renderer] = bool(message.get("narrow"))
-            self._detail = not message.get("simple")
+            self._renderers[renderer] = int(message.get("width", WIDTH))
+            self.is_detailed = not message.get("simple")
             self._start()
             self._reset()
         elif op == "bye":
@@ -250,8 +250,8 @@ class FrameSender:
 
     @property
     def _width(self) -> int:
-        """The scene width that all renderers share: NARROW only if every one of them is narrow."""
-        return NARROW if self._renderers and all(self._renderers.values()) else WIDTH
+        """The scene width that all renderers share, which is the narrowest one's."""
+        return min(self._renderers.values(), default=WIDTH)
 
     def _step(self, by: int, far: bool) -> None:
         """Pause the cursor at this view's next stop, or the previous one if `by` is negative."""
@@ -493,7 +493,7 @@ class FrameSender:
             mode=cursor.mode,
             selection=cursor.selection,
             width=self._width,
-            detail=self._detail,
+            detail=self.is_detailed,
         )
         if live and self._replay is not None and self._replay.done():
             self._replay = None  # a later pause is the user's own

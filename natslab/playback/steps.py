@@ -11,7 +11,7 @@ import msgspec
 
 from natslab._util.text import pluralize
 from natslab.drawing.text import sanitize_text
-from natslab.playback.narration import Beat, Captioned, fits_whole, narrate
+from natslab.playback.narration import Beat, Captioned, is_brief, narrate
 from natslab.playback.player import Player
 from natslab.tape.event import Event, Link, Raft, Server, Snap, Store
 from natslab.tape.observations import Significance, Story
@@ -147,7 +147,7 @@ def _find_output(tape: Tape, first: int, latest: int, last: int) -> tuple[str, .
         outputs.pop()
     sentences = tuple(map(sanitize_text, outputs[-1][1])) if outputs else ()
     for choice in (sentences, sentences[-1:], sentences[:1]) if sentences else ():
-        if fits_whole(choice):
+        if is_brief(choice):
             return choice
     return ()
 

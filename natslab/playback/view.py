@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 from natslab._util.escaping import escape_controls
 from natslab._util.text import join_names
 from natslab._util.varying import mark_varying
-from natslab.drawing.scene import Scene
-from natslab.drawing.svg import limit_height, to_svg
+from natslab.drawing.scene import PICTURE_WIDTH, Scene
+from natslab.drawing.svg import to_svg
 from natslab.playback import html_page
 from natslab.playback.filmstrip import build_filmstrip
 from natslab.playback.moment import describe_moment
@@ -114,31 +114,35 @@ class View:
         self._update()
         return self.player.scene()
 
-    def svg(self, *, patterns: bool = True, theme: str = "") -> str:
+    def svg(
+        self, *, patterns: bool = True, theme: str = "", detail: bool = False, width: int = PICTURE_WIDTH
+    ) -> str:
         """Return the view's current picture as a self-contained SVG document.
 
         `patterns` adds fill patterns to the colours. `theme` "light" or "dark" fixes the colours, which
-        otherwise follow the viewer's.
+        otherwise follow the viewer's. `detail` adds what **More detail** does. `width` is the number of
+        pixels that the picture may take, up to 900.
 
         >>> Path("routing.svg").write_text(lab.view("routing").svg(theme="light"), encoding="utf-8")
         """
         self._update()
-        return to_svg(self.player.scene(mode="paused"), patterns=patterns, theme=theme)
+        scene = self.player.scene(mode="paused", width=width, detail=detail)
+        return to_svg(scene, patterns=patterns, theme=theme)
 
     def text(self) -> str:
         """Return the view as plain text: "[name]" and the summary, then the table if it has rows."""
         summary, table = self.describe(), self.player.table().text()
         return mark_varying("view", f"[{self.name}] {summary}" + (f"\n\n{table}" if table else ""))
 
-    def picture(self, *, patterns: bool = False) -> Picture:
+    def picture(self, *, patterns: bool = False, detail: bool = False, width: int = PICTURE_WIDTH) -> Picture:
         """Return a static `Picture` of the view as it is now, which stays visible without a kernel.
 
-        `patterns` adds fill patterns to the colours. The view is added to the tape's recently shown views,
+        The arguments are those of `svg`. The view is added to the tape's recently shown views,
         and during `natslab export` registered for the page.
 
         >>> lab.view("routing").picture()
         """
-        svg = self.svg(patterns=patterns)
+        svg = self.svg(patterns=patterns, detail=detail, width=width)
         self._mark_shown()
         player, text = self.player, self.text()
         n = player.tape.head
@@ -329,7 +333,7 @@ class Picture:
 
         A connected workbench also gets metadata for the replay; see labextension/src/pane/strip.ts.
         """
-        bundle = {"text/plain": repr(self), "image/svg+xml": limit_height(self.svg), **self._extra_mime}
+        bundle = {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
         return (bundle, {"natslab": self._origin}) if self._origin else bundle
 
 

@@ -10,8 +10,10 @@ import anywidget
 import traitlets
 
 from natslab._patches.comms import use_subshell
+from natslab.drawing.attributes import STATIC
 from natslab.drawing.pen import label
-from natslab.drawing.svg import STATIC, to_svg
+from natslab.drawing.scene import PICTURE_WIDTH
+from natslab.drawing.svg import to_svg
 from natslab.errors import CommandError
 from natslab.playback.html_page import stylesheet
 from natslab.playback.moment import describe_moment
@@ -32,9 +34,10 @@ def take_snapshot(model: str) -> dict[str, str]:
             "This live view belongs to an earlier kernel session.",
             "Run the cell that created the view again.",
         )
-    scene, moment = widget.player.scene(mode="paused"), "as it was when the notebook was saved"
+    scene = widget.player.scene(mode="paused", detail=widget.frames.is_detailed, width=PICTURE_WIDTH)
+    moment = "as it was when the notebook was saved"
     scene.height += 24
-    scene.marks = [*scene.marks, label("moment", 24, scene.height - 8, f"A live view, {moment}.", "t11 ink3")]
+    scene.marks = [*scene.marks, label("moment", 24, scene.height - 8, f"A live view, {moment}.", "t12 ink3")]
     return {"svg": to_svg(scene, patterns=False), "text": describe_moment(widget.player, moment)}
 
 

@@ -18,7 +18,7 @@
     DESCRIBES_STATE = False                    optional: its headline would only repeat such a step
     def keeps_headline(state) -> bool          optional: whether no observation may replace the headline now
     SIMPLE = True                              optional: `draw` leaves details out unless `state.detail`
-    WIDE_SIMPLE = True                         optional: that level can also be drawn at the full width
+    FLUID = True                               optional: `draw` lays the view out for any `state.width`
 
 None of them may use a clock, randomness or I/O: `state.now` is the only time. Every number in the
 headline appears in the table. Every table row has a mark with the same key in the scene, or is counted
@@ -41,9 +41,8 @@ derives them, and puts the most significant since the previous picture above the
 A live view is redrawn when an event changes its state, and otherwise with a later `now`: about twice a
 second, and more often while that moves something.
 
-`state.width` is the available width: WIDTH, or NARROW if the widget has less than 720 pixels. A view that
-can draw at that width sets `Scene.width`; any other scene keeps the full width and scrolls sideways.
-The simple level is narrow, unless the view has WIDE_SIMPLE and its widget is wide and low.
+A fluid view gets the available width, from MIN_WIDTH to WIDTH, as `state.width`; see drawing/boxes.py. Any
+other view gets WIDTH if that is available and it is drawn in detail, and otherwise NARROW.
 """
 
 from __future__ import annotations
@@ -61,8 +60,8 @@ import msgspec
 
 from natslab._util import plugins
 from natslab._util.text import command, did_you_mean, quoted
-from natslab.drawing.scene import WIDTH, Scene
-from natslab.drawing.text import sanitize_text, short_name, shorten
+from natslab.drawing.scene import MIN_WIDTH, NARROW, WIDTH, Scene
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.errors import CommandError
 from natslab.tape.client_names import read_names
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
@@ -177,6 +176,13 @@ def qualify_name(state: ViewState, name: str, client: str) -> str:
     return f"{name}@{state.client_accounts[client]}" if name and client in state.client_accounts else name
 
 
+def choose_width(view: Any, available: int, detail: bool) -> int:
+    """Return the `state.width` at which a view is drawn in this many pixels, at this level."""
+    if hasattr(view, "FLUID") or (hasattr(view, "WIDE_SIMPLE") and available >= WIDTH):
+        return max(MIN_WIDTH, min(WIDTH, available))
+    return WIDTH if detail and available >= WIDTH else NARROW
+
+
 def describe_outage(state: ViewState) -> str:
     """Return a sentence saying that no server is up, or that all are frozen.
 
@@ -250,19 +256,20 @@ def matches_selection(selection: str, key: str) -> bool:
 def blank_scene(
     state: ViewState, view: str, title: str, sources: str, sentence: str = "", note: str = ""
 ) -> Scene:
-    """Return a scene without marks: only the header, and the headline and note shortened to fit."""
+    """Return a scene without marks: only the header, the headline and the note, at the state's width."""
     return Scene(
         view=view,
         title=title,
         height=130,
+        width=state.width,
         now=state.now,
         mode=state.mode,
         lab=state.lab,
         is_attached=state.is_attached,
         servers=list(state.servers.items()),
         sources=sources,
-        sentence=[(shorten(sentence, 852, "t16"), "")] if sentence else [],
-        note=[(shorten(note, 852, "t13"), "")] if note else [],
+        sentence=[(sentence, "")] if sentence else [],
+        note=[(note, "")] if note else [],
     )
 
 

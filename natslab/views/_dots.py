@@ -37,9 +37,9 @@ def draw_face(
         pen.circle("o", x, y, r, paint)
     is_tight = len(text) > 2 and text_width(text, f"{font} w6") > max(width, 2 * r) - 4
     base = y + round(int(font[1:]) * 0.35) - 6 * bool(note)
-    pen.label("n", x, base, text, f"{'t11 w5' if is_tight else f'{font} w6'}{ink} middle")
+    pen.label("n", x, base, text, f"{'t12 w5' if is_tight else f'{font} w6'}{ink} middle")
     if note:
-        classes = f"t11{ink or ' ink2'} middle"
+        classes = f"t12{ink or ' ink2'} middle"
         pen.label("note", x, base + 13, note, classes, max_width=max(width, 2 * r) - 6)
 
 

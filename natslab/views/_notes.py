@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from natslab.drawing.scene import NARROW, WIDTH
-from natslab.drawing.text import join_note, shorten, wrap_runs
+from natslab.drawing.scene import NARROW
+from natslab.drawing.text import join_note, wrap_runs
 from natslab.views._contract import ViewState
 
 
@@ -16,7 +16,6 @@ def fill_note(state: ViewState, sentences: Iterable[str]) -> str:
     note = ""
     for sentence in filter(None, sentences):
         longer = f"{note} {sentence}".strip()
-        is_whole = shorten(longer, WIDTH - 48, "t13") == longer  # a scene begins with the wide layout
-        if not note or (is_whole and len(wrap_runs([(longer, "t12")], NARROW - 48, 3)) <= 2):
+        if not note or len(wrap_runs([(longer, "t12")], NARROW - 48, 3)) <= 2:
             note = longer
     return note

@@ -44,7 +44,7 @@ class Unobserved(msgspec.Struct, omit_defaults=True):
         senders = [name for name, has_sent in self.clients.items() if has_sent]
         if not (names := senders or list(self.clients)):
             return ""
-        who = "A client" if names[0].startswith("cid ") else short_name(names[0], 24)
+        who = "A client" if names[0].startswith("cid ") else short_name(names[0])
         who = "Several clients" if names[1:] else who
         if senders:
             return f"{who} sent messages that natslab did not observe."

@@ -8,8 +8,8 @@ import re
 
 import pytest
 
+from natslab.drawing.attributes import STATIC
 from natslab.drawing.scene import CLASSES, STATES
-from natslab.drawing.svg import STATIC
 
 CSS = (STATIC / "stage.css").read_text(encoding="utf-8")
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.drawing import glyphs
-from natslab.drawing.header import header, headline
+from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import LEGEND_HEIGHT, legend_height, legend_marks
 from natslab.drawing.pen import label
 from natslab.drawing.scene import (
@@ -175,7 +175,7 @@ def test_a_long_headline_stays_above_a_narrow_picture() -> None:
     scene.note = [("word " * 30, "")]
     scene.marks = [label("first", 24, 128, "Meta group", "t14 w6")]
     assert_legible(scene)
-    told = [m for m in headline(scene) if isinstance(m, Group)]
+    told = [m for m in lay_out_headline(scene)[0] if isinstance(m, Group)]
     assert [(m.key, len(m.marks)) for m in told] == [("sentence", 2), ("note", 2)]
 
 

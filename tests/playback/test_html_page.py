@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from natslab import frontend
-from natslab.drawing.header import headline
+from natslab.drawing.header import lay_out_headline
 from natslab.errors import CommandError, LabError
 from natslab.playback import html_page
 from natslab.playback.player import Player
@@ -59,7 +59,7 @@ def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: p
     assert len(msgspec.json.encode(reel["frames"])) <= html_page.MAX_REEL_SIZE
     for n in (0, 700, tape.head):
         scene = player.scene(n, mode="paused")
-        drawn = {m.key: m for m in [*headline(scene), *scene.marks]}
+        drawn = {m.key: m for m in [*lay_out_headline(scene)[0], *scene.marks]}
         assert msgspec.json.decode(msgspec.json.encode(drawn)) == replayed(reel, n), n
         table = player.table(n)
         rows = next((f["rows"] for f in reversed(reel["frames"]) if f["n"] <= n and "rows" in f), [])

@@ -17,6 +17,8 @@ from natslab.drawing.scene import TYPE, Scene, walk
 
 #: Parts of an SVG that repeat other parts, or are the same in every picture.
 _BOILERPLATE = re.compile(r'<style>.*?</defs>| style="[^"]*"', re.S)
+#: Attributes that only repeat what an element's classes say.
+_FROM_CLASSES = {"fill", "stroke", "font-size", "font-weight", "font-family", "text-anchor"}
 _DECIMAL = re.compile(r"-?\d+\.\d+")
 
 
@@ -105,7 +107,7 @@ def _marks(svg):
     marks = [("svg", root)]
 
     def visit(element, parts, inside_group):
-        attributes = dict(element.attrib)
+        attributes = {name: value for name, value in element.attrib.items() if name not in _FROM_CLASSES}
         key, tag = attributes.pop("data-key", ""), element.tag.rpartition("}")[2]
         if key and (tag == "g" or not inside_group):  # the shapes in a group share its line
             parts, inside_group = [], True

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import copy
 import functools
+import itertools
+import math
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -16,14 +18,29 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from natslab.drawing.header import header, headline
-from natslab.drawing.scene import HEAD, NARROW, WIDTH, Circle, Group, Mark, Path, Rect, Scene, Text, walk
+from natslab.drawing.header import header, lay_out_headline
+from natslab.drawing.scene import (
+    HEAD,
+    MIN_WIDTH,
+    NARROW,
+    Circle,
+    Group,
+    Mark,
+    Path,
+    Rect,
+    Scene,
+    Text,
+    walk,
+)
 from natslab.drawing.shapes import path_points
 from natslab.drawing.svg import to_svg, unknown_classes
-from natslab.drawing.text import text_width
+from natslab.drawing.text import runs_width, text_width
 from tests.views.outline import Frame, drawn_frames, recorded_texts, simple_frames
 
-PANE_HEIGHT = 560  # of the tallest scene that is easy to read beside a lesson on a laptop
+PANE_HEIGHT = 620  # of the tallest scene that is easy to read beside a lesson on a laptop
+PANE_WIDTH = 540  # that the pane requests in a window of 1366 pixels
+#: The views whose detailed level is their simple one, with sections below it.
+ONE_DRAWING = ("flow", "routing", "queue", "stream", "acks", "raft")
 APART = 4.0  # minimum pixels between two numbers on one line
 
 
@@ -40,11 +57,12 @@ class Box(NamedTuple):
 
 def text_boxes(scene: Scene) -> list[Box]:
     """Return the box of each line of text in the widest common font, including header and flight labels."""
-    boxes = list(_boxes(header(scene), 0, scene.top - HEAD))
-    boxes += _boxes([*headline(scene), *scene.marks], 0, 0)
+    headline, top = lay_out_headline(scene)
+    boxes = list(_boxes(header(scene), 0, top - HEAD))
+    boxes += _boxes([*headline, *scene.marks], 0, 0)
     for flight in scene.flights:
         if flight.label and not flight.seconds:
-            half = text_width(flight.label, "t11") / 2
+            half = text_width(flight.label, "t12") / 2
             base = flight.y - flight.r - 7
             boxes.append(Box(flight.key, flight.label, flight.x - half, base - 8, flight.x + half, base + 2))
     return boxes
@@ -60,7 +78,8 @@ def _boxes(marks: Iterable[Mark], dx: float, dy: float) -> Iterator[Box]:
         if isinstance(mark, Group):
             yield from _boxes(mark.marks, dx + mark.x, dy + mark.y)
         elif isinstance(mark, Text) and any(text for text, _ in mark.runs):
-            wide = sum(text_width(text, classes) for text, classes in mark.runs)
+            *runs, (last, style) = mark.runs
+            wide = runs_width([*runs, (last.rstrip(" "), style)])
             size = max(_font_size(classes) for _, classes in mark.runs) or 13
             names = mark.classes.split() + (mark.runs[0][1].split() if mark.runs else [])
             left = mark.x + dx - (wide / 2 if "middle" in names else wide if "end" in names else 0)
@@ -71,7 +90,7 @@ def _boxes(marks: Iterable[Mark], dx: float, dy: float) -> Iterator[Box]:
 
 def assert_legible(scene: Scene) -> None:
     """Assert that no line of text touches another or extends outside the picture."""
-    width, top = scene.width, scene.top - HEAD
+    width, top = scene.width, lay_out_headline(scene)[1] - HEAD
     boxes = text_boxes(scene)
     for box in boxes:
         assert box.x0 >= 0 and box.x1 <= width + 0.5, f"{box.key} {box.text!r} leaves the picture: {box[2:]}"
@@ -91,6 +110,24 @@ def assert_legible(scene: Scene) -> None:
                 continue
             if min(a.y1, b.y1) - max(a.y0, b.y0) > 1:
                 raise AssertionError(f"{a.key} {a.text!r} {a[2:]} and {b.key} {b.text!r} {b[2:]} overlap")
+
+
+def find_covered_texts(scene: Scene) -> list[str]:
+    """Return the texts over which a flight's dot passes. The numbers in other messages' dots do not count."""
+    boxes = [box for box in _boxes(scene.marks, 0, 0) if not box.key.endswith(("/n", "/note"))]
+    covered = set()
+    for flight in scene.flights:
+        points = path_points(flight.d)
+        for (x0, y0), (x1, y1) in itertools.pairwise(points):
+            steps = max(1, int(math.hypot(x1 - x0, y1 - y0) / 4))
+            for x, y in ((x0 + (x1 - x0) * i / steps, y0 + (y1 - y0) * i / steps) for i in range(steps + 1)):
+                covered |= {
+                    box.text
+                    for box in boxes
+                    if math.hypot(max(box.x0 - x, 0, x - box.x1), max(box.y0 - y, 0, y - box.y1))
+                    < flight.r - 1
+                }
+    return sorted(covered)
 
 
 def numbers(text: str) -> set[str]:
@@ -144,7 +181,8 @@ def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     sentences = view.describe(state)
     words = " ".join(sentences)
     assert words.strip() and "\n" not in words
-    assert timed or "".join(t for t, _ in scene.sentence) == sentences[0]
+    # A summary is also read without a picture, so it may name what a headline leaves to the marks.
+    assert timed or scene.view in ONE_DRAWING or "".join(t for t, _ in scene.sentence) == sentences[0]
     whole = re.sub(r"\S+…|…\S+", "", words)  # a truncated name may end in a truncated number
     rows = "\n".join([table.text(), *(" ".join(row) for row in table.rows)])
     lost = numbers(whole) - numbers(rows) - set(re.findall(r"\d+", rows))
@@ -179,20 +217,28 @@ def check_simple(view: Any, state: Any, **settings: Any) -> Scene:
 
 def _draw_simple(view: Any, state: Any) -> Scene:
     """Check the simple level's scenes, which may leave out table rows, and return the narrow one."""
-    for width in (WIDTH, NARROW) if hasattr(view, "WIDE_SIMPLE") else (NARROW,):
+    is_fluid = hasattr(view, "FLUID")
+    for width in (MIN_WIDTH, PANE_WIDTH) if is_fluid else (NARROW,):
         scene: Scene = view.draw(msgspec.structs.replace(state, detail=False, width=width))
         assert unknown_classes(scene) == set()
         doubled = [key for key, n in keys(scene).items() if n > 1]
         assert not doubled, f"keys twice, simple: {doubled}"
         assert_legible(scene)
         assert_inside(scene)
+    if is_fluid and scene.view in ONE_DRAWING:
+        detailed = view.draw(msgspec.structs.replace(state, detail=True, width=scene.width))
+        marks = {mark.key: mark for mark in detailed.marks}
+        changed = [mark.key for mark in scene.marks if marks.get(mark.key) != mark]
+        assert not changed and detailed.sentence == scene.sentence, (
+            f"More detail changes the drawing: {changed}"
+        )
     return scene
 
 
 def simple_marks(view: Any, state: Any) -> dict[str, Mark]:
     """Assert that the view has a simple level that fits a lesson's pane, and return its marks by key."""
     scene = check_simple(view, state)
-    assert view.SIMPLE and scene.width == NARROW and scene.height <= PANE_HEIGHT
+    assert view.SIMPLE and scene.width <= PANE_WIDTH and scene.height <= PANE_HEIGHT
     return keyed(scene)
 
 

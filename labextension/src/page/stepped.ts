@@ -2,6 +2,7 @@
 
 import { RecordingModel, type Playback, type Recording } from '../stage/recording';
 import { LocalModel } from '../stage/local-model';
+import { WIDTH } from '../stage/sizing';
 import type { FromKernel, Step, ToKernel } from '../stage/wire';
 
 /** A picture's steps, and its narrow scenes at each of them; see natslab/playback/html_page.py. */
@@ -33,7 +34,7 @@ export class SteppedModel extends LocalModel<FromKernel> {
   send(message: ToKernel): void {
     const { steps, simple, narrow = simple } = this.recorded;
     if (message.op === 'hello') {
-      this.use(message.simple ? simple : message.narrow ? narrow : this.wide);
+      this.use(message.simple ? simple : (message.width ?? WIDTH) < WIDTH ? narrow : this.wide);
     } else if (message.op === 'table') {
       this.table = message;
     } else if (message.op === 'replay') {

@@ -226,7 +226,7 @@ export class Flights {
       ? [s('circle', { class: 'halo fill ground', r: formatNumber(r) }), s('circle', { class: classes, r: formatNumber(r), 'stroke-width': 1.75 })]
       : [s('circle', { class: `halo ${classes}`, r: formatNumber(r) })];
     if (flight.sign) {
-      const signClasses = hollow ? 't13 w6' : `t11 w6 on ${classes.split(' ').filter(c => c !== 'fill').join(' ')}`;
+      const signClasses = hollow ? 't13 w6' : `t12 w6 on ${classes.split(' ').filter(c => c !== 'fill').join(' ')}`;
       parts.push(s('text', { class: 'nl-in middle', y: 4, 'aria-hidden': 'true' }, s('tspan', { class: signClasses }, printable(flight.sign))));
     }
     if (flight.end === 'lost' || flight.end === 'refused') {
@@ -237,7 +237,7 @@ export class Flights {
     }
     parts.push(s('text', { class: 'nl-badge middle', y: 4, 'aria-hidden': 'true' }));
     if (flight.label) {
-      const text = s('tspan', { class: 't11 w6' }, printable(flight.label));
+      const text = s('tspan', { class: 't12 w6' }, printable(flight.label));
       parts.push(s('text', { class: 'middle halo', y: formatNumber(-r - 7) }, text));
     }
     el.replaceChildren(...parts);

@@ -13,8 +13,8 @@ const PAINT_REPORT_MS = 1000;
 
 /** The callbacks through which a KernelConnection updates its stage. */
 export interface KernelListener {
-  /** Return whether the stage wants the narrow picture. */
-  isNarrow(): boolean;
+  /** Return the width in px for which the view is to be laid out. */
+  availableWidth(): number;
   /** Return whether the stage wants the simple level. */
   isSimple?(): boolean;
   /** Called with a complete scene. */
@@ -88,7 +88,7 @@ export class KernelConnection {
   requestScene(): void {
     this.helloSentAt = performance.now();
     const { stageId, listener } = this;
-    this.send({ op: 'hello', stage: stageId, ...(listener.isNarrow() && { narrow: true }), ...(listener.isSimple?.() && { simple: true }) });
+    this.send({ op: 'hello', stage: stageId, width: listener.availableWidth(), ...(listener.isSimple?.() && { simple: true }) });
   }
 
   /** Notify the kernel whether the stage is on screen; it draws a view that nobody sees less often. */

@@ -90,7 +90,6 @@ export class Picture {
     if (this.svg.getAttribute('viewBox') !== viewBox) {
       this.svg.setAttribute('viewBox', viewBox);
       this.svg.style.setProperty('--ratio', (width / Math.max(40, height - top)).toFixed(4));
-      this.svg.style.setProperty('--natural', `${formatNumber(width)}px`);
     }
   }
 

@@ -1,29 +1,29 @@
-// Scales a stage to its available width, and decides whether it needs the narrow picture.
+// Chooses the width for which the kernel lays out a view, and scales the stage's bars to match.
 
-export const WIDTH = 900; // of a wide picture
+export const WIDTH = 900; // of the widest layout
+export const PICTURE_WIDTH = 600; // of a static picture
+const MIN_WIDTH = 340; // of the narrowest layout
+const STEP = 20; // layouts differ by this many px, so that dragging a divider does not request one per pixel
+const OVERHANG = 8; // px of a picture's empty margin that may be hidden
+const HYSTERESIS = 16; // extra px needed to switch to a wider layout, so that a scroll bar cannot make it flip
 const WRAP_WIDTH = 560; // the bars of a narrower stage take two lines
-const MIN_WIDE_WIDTH = 720; // below this a wide picture's text is too small: request a narrow one, or scroll sideways
-const HYSTERESIS = 24; // extra px needed to switch back to wide, so that a scroll bar cannot make it flip
 const MAX_WIDTH = 1400;
 const BASE_SCREEN_HEIGHT = 700; // in full screen, the height at which the bars are as large as in a notebook
 const MAX_NARROW_SCALE = 1.1; // a larger narrow picture would have its lower half below the window
-const MIN_SIMPLE_WIDTH = 840; // the simple level is for reading at a glance, so its wide picture must hardly shrink
-const MIN_SIMPLE_RATIO = 1.3; // of width to height; in a higher pane, the narrow picture of that level fills more
-const CELL_CONTEXT = 96; // px of the window that a view in a cell leaves to its command and to the next cell
-const APP_BARS = 220; // px of the screen that a browser and a notebook application take
+const PRESENTATION_SCALE = 1.4;
 
-/** Sets a stage's size variables and classes from its width and, in a cell, from the window's height. */
+/** Sets a stage's size variables and classes from its width. A picture may be enlarged, but is never scaled down. */
 export class Sizing {
-  narrow = false; // whether to request the narrow picture
-  narrowIfSimple = true; // the same at the simple level
+  /** The width of the layout to request. A cell's output has none until it is attached, and most are wide. */
+  available = WIDTH;
 
   constructor(
     private el: HTMLElement,
     fontScale: number
   ) {
-    this.narrow = el.clientWidth > 0 && el.clientWidth < minWideWidth(fontScale);
-    // A cell's output has no width until it is attached. Most are wide, and a wrong guess costs a second scene.
-    this.narrowIfSimple = el.clientWidth ? !this.suitsWideSimple(fontScale) : !el.classList.contains('nl-in-cell');
+    if (el.clientWidth) {
+      this.available = this.chooseLayout(el.clientWidth, fontScale);
+    }
   }
 
   /**
@@ -37,45 +37,36 @@ export class Sizing {
     if (!width) {
       return 0;
     }
-    const wide = pictureWidth === WIDTH;
-    const pictureScale = Math.min(wide || fullscreen ? Infinity : MAX_NARROW_SCALE * Math.max(1, fontScale), width / pictureWidth);
+    const maxScale = pictureWidth === WIDTH || fullscreen ? Infinity : MAX_NARROW_SCALE * this.findEnlargement(fontScale);
+    const pictureScale = Math.max(1, Math.min(maxScale, width / pictureWidth));
     // In full screen and in a lesson's pane, limit the size of the bars so that the picture keeps its height.
     const barScale = fullscreen ? Math.min(pictureScale, el.clientHeight / BASE_SCREEN_HEIGHT) : el.classList.contains('nl-pane') ? 1 : pictureScale;
     const unit = Math.max(barScale, 1, fontScale) * Math.min(1, fontScale);
     el.style.setProperty('--widest', `${Math.round(MAX_WIDTH * Math.max(1, fontScale))}px`);
-    el.style.setProperty('--picture', wide || fullscreen ? 'none' : `${Math.round(MAX_NARROW_SCALE * Math.max(1, fontScale) * pictureWidth)}px`);
+    el.style.setProperty('--natural', `${pictureWidth}px`);
+    el.style.setProperty('--picture', maxScale === Infinity ? 'none' : `${Math.round(maxScale * pictureWidth)}px`);
+    el.style.setProperty('--enlarged', String(this.findEnlargement(fontScale)));
     el.style.setProperty('--u', `${unit.toFixed(4)}px`);
     // The bars use the same margin as the picture.
-    el.style.setProperty('--edge', `${(24 * Math.max(wide ? MIN_WIDE_WIDTH / WIDTH : 0, pictureScale)).toFixed(2)}px`);
+    el.style.setProperty('--edge', `${(24 * pictureScale).toFixed(2)}px`);
     el.classList.toggle('nl-narrow', width < WRAP_WIDTH * unit);
-    el.classList.toggle('nl-small', wide && width < MIN_WIDE_WIDTH);
-    if (el.classList.contains('nl-in-cell')) {
-      const bars = el.offsetHeight - (el.querySelector<HTMLElement>('.nl-body')?.offsetHeight ?? 0);
-      el.style.setProperty('--font', String(fontScale));
-      el.style.setProperty('--tallest', `${measureWindow(el) - CELL_CONTEXT - bars}px`);
+    el.classList.toggle('nl-small', width + OVERHANG < pictureWidth);
+    const fitting = this.chooseLayout(width, fontScale);
+    const isRoomy = this.chooseLayout(width - HYSTERESIS, fontScale) > this.available || width >= WIDTH * this.findEnlargement(fontScale) - 2;
+    if (fitting < this.available || isRoomy) {
+      this.available = fitting;
     }
-    this.narrow = width < minWideWidth(fontScale) + (this.narrow ? HYSTERESIS : 0);
-    this.narrowIfSimple = !this.suitsWideSimple(fontScale);
     return unit;
   }
 
-  /** Return whether the simple level's wide picture fills the stage better than its narrow one. */
-  private suitsWideSimple(fontScale: number): boolean {
-    const { el } = this;
-    const width = el.clientWidth - (this.narrowIfSimple ? HYSTERESIS : 0);
-    const height = el.matches('.nl-in-cell:not(.nl-full)') ? 0 : el.clientHeight; // a cell grows with its picture
-    const isPresented = el.closest('.jp-mod-presentationMode') !== null; // then large text matters most
-    return !isPresented && width >= Math.max(MIN_SIMPLE_WIDTH * fontScale, MIN_SIMPLE_RATIO * height);
+  /** Return the factor by which the user wants pictures enlarged. */
+  private findEnlargement(fontScale: number): number {
+    return Math.max(1, fontScale, this.el.closest('.jp-mod-presentationMode') ? PRESENTATION_SCALE : 1);
   }
-}
 
-/** Return the height in px of the part of the window in which the notebook scrolls. */
-function measureWindow(el: HTMLElement): number {
-  // In Colab and VS Code, an output has a frame that is as high as its content.
-  return el.closest('.jp-WindowedPanel-outer')?.clientHeight ?? (window.top === window ? innerHeight : screen.availHeight - APP_BARS);
-}
-
-/** Return the width in px that a wide picture needs at this font scale. */
-function minWideWidth(fontScale: number): number {
-  return fontScale > 1 ? Math.max(MIN_WIDE_WIDTH, WIDTH * fontScale) : MIN_WIDE_WIDTH;
+  /** Return the widest layout that fits `width` px once it is enlarged. */
+  private chooseLayout(width: number, fontScale: number): number {
+    const fitting = STEP * Math.floor((width / this.findEnlargement(fontScale) + OVERHANG) / STEP);
+    return Math.max(MIN_WIDTH, Math.min(WIDTH, fitting));
+  }
 }

@@ -15,7 +15,7 @@ import { OutputPopover, WHY } from './output';
 import { PaneControls } from './pane-controls';
 import { Picture } from './picture';
 import { Highlighter } from './highlighter';
-import { Sizing, WIDTH } from './sizing';
+import { PICTURE_WIDTH, Sizing, WIDTH } from './sizing';
 import { Scrubber } from './scrubber';
 import { StepBar } from './step-bar';
 import { Table } from './table';
@@ -97,7 +97,7 @@ export class Stage {
       model,
       this.id,
       {
-        isNarrow: () => this.isNarrow,
+        availableWidth: () => this.availableWidth,
         isSimple: () => this.pane?.detail === false,
         onScene: (scene, cursor) => this.showScene(scene, cursor),
         onDelta: delta => this.applyDelta(delta),
@@ -175,9 +175,9 @@ export class Stage {
     return this.pane?.detail ?? true;
   }
 
-  /** Whether the stage wants the narrow picture. A replay keeps the width of the simple image that it replaces. */
-  private get isNarrow(): boolean {
-    return this.sizing.narrow || (!this.isDetailed && (this.sizing.narrowIfSimple || Boolean(this.model.get('picture'))));
+  /** The width of the layout to request. A replay keeps that of the image that it replaces. */
+  private get availableWidth(): number {
+    return Math.min(this.sizing.available, this.model.get('picture') ? PICTURE_WIDTH : WIDTH);
   }
 
   /** Replay the view's experiment, in detail if that is `required` or the learner's choice. */
@@ -700,14 +700,14 @@ export class Stage {
     this.resize();
   }
 
-  /** Fit the stage to its available width; request a new scene if it switches between wide and narrow. */
+  /** Fit the stage to its available width; request a new scene if that needs another layout. */
   private resize(): void {
-    const wasNarrow = this.isNarrow;
+    const before = this.availableWidth;
     const unit = this.sizing.fit(this.info.width, this.preferences.fontScale);
     if (!unit) {
       return;
     }
-    if (wasNarrow !== this.isNarrow) {
+    if (before !== this.availableWidth) {
       this.kernel.requestScene();
     }
     this.scrubber.resize(unit);

@@ -200,8 +200,8 @@ export type FromKernel =
   | { op: 'look' };
 
 export type ToKernel =
-  /** Requests a complete scene. `stage` tells the stages of one view apart; `narrow` asks for the narrow picture. */
-  | { op: 'hello'; stage: string; narrow?: true; simple?: true }
+  /** Requests a complete scene. `stage` tells the stages of one view apart; `width` is the room for its picture. */
+  | { op: 'hello'; stage: string; width?: number; simple?: true }
   | { op: 'bye'; stage: string }
   | { op: 'alive' }
   | { op: 'seek'; n: number }

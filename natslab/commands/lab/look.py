@@ -17,6 +17,7 @@ from natslab.commands.common.results import Rows, Text
 from natslab.commands.common.server_names import pick_server
 from natslab.commands.jobs.job import running_jobs
 from natslab.commands.lab import programs
+from natslab.drawing.scene import MIN_WIDTH, PICTURE_WIDTH, WIDTH
 from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.playback.view import Picture, View
@@ -111,9 +112,27 @@ def view(
 @click.argument("of", nargs=-1)
 @switch("--film", help="show the most recent activity as a series of frames")
 @switch("--latest", help="in the flow view, show only the traffic of the latest experiment")
-def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool, latest: bool) -> Picture:
+@switch("--detail", help="add what the live view's More detail button adds")
+@flag(
+    "--width",
+    type=click.IntRange(MIN_WIDTH, WIDTH),
+    help=f"the number of pixels that the picture may take (default {PICTURE_WIDTH})",
+)
+def picture(
+    context: Context,
+    name: str | None,
+    of: tuple[str, ...],
+    film: bool,
+    latest: bool,
+    detail: bool,
+    width: int | None,
+) -> Picture:
     """Show a static picture of a view, which is saved with the notebook."""
-    opened = _open_view(name, of)
+    if film and (detail or width):
+        raise CommandError(
+            "--detail and --width do not apply to a filmstrip.", "Leave them out, or omit --film."
+        )
+    opened, width = _open_view(name, of), width or PICTURE_WIDTH
     if latest:
         if opened.name != "flow":
             raise CommandError("--latest applies only to the flow view.", "Leave it out.")
@@ -122,8 +141,8 @@ def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool,
     if level := frontend.choose_picture_level():
         from natslab.playback.lesson_picture import LessonPicture
 
-        return LessonPicture(opened, film=film, detail=level == "detailed")
-    return opened.film() if film else opened.picture()
+        return LessonPicture(opened, film=film, detail=detail or level == "detailed", width=width)
+    return opened.film() if film else opened.picture(detail=detail, width=width)
 
 
 def _find_experiment_start(flow: Player) -> float:

@@ -11,7 +11,7 @@ from typing import Any
 
 from natslab.commands.common import shell_words
 from natslab.commands.jobs.job import Handle
-from natslab.drawing.scene import walk
+from natslab.drawing.scene import PICTURE_WIDTH, walk
 from natslab.drawing.svg import to_svg
 from natslab.errors import LabError
 from natslab.playback.view import View
@@ -31,7 +31,9 @@ class Evidence:
         best, best_score = "", 0
         # In a burst, the routing view draws only the selected message individually.
         chosen = f"msg/{self.names[0]}" if self.names else ""
-        for mark in walk(self.view.player.scene(self.at, mode="paused", selection=chosen).marks):
+        for mark in walk(
+            self.view.player.scene(self.at, mode="paused", selection=chosen, width=PICTURE_WIDTH).marks
+        ):
             score = sum(f"/{name}/" in f"/{mark.key}/" for name in self.names) if mark.title else 0
             if score > best_score:
                 best, best_score = mark.key, score
@@ -52,7 +54,9 @@ class Evidence:
 
     def svg(self) -> str:
         """Return that moment as an SVG with the mark selected, unstyled so that the card's theme applies."""
-        drawn = to_svg(self.view.player.scene(self.at, mode="paused", selection=self.best_mark()))
+        drawn = to_svg(
+            self.view.player.scene(self.at, mode="paused", selection=self.best_mark(), width=PICTURE_WIDTH)
+        )
         return re.sub(r"<style>.*?</style>", "", drawn, count=1, flags=re.DOTALL).replace(
             'class="natslab"', "", 1
         )

@@ -19,7 +19,7 @@ from natslab.course.playground.console import format_error
 from natslab.course.playground.sandbox import EXAMPLES
 from natslab.course.playground.saved_goals import find_progress_folder
 from natslab.course.playground.view import create_flow_player
-from natslab.drawing.svg import STATIC
+from natslab.drawing.attributes import STATIC
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.player import Player

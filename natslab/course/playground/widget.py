@@ -10,7 +10,7 @@ from IPython.core.getipython import get_ipython
 
 from natslab._patches.comms import use_subshell
 from natslab.course.playground.page import Page, load_stylesheets
-from natslab.drawing.svg import STATIC
+from natslab.drawing.attributes import STATIC
 from natslab.playback.view import MIME
 
 if TYPE_CHECKING:

@@ -24,7 +24,7 @@ from typing import Any
 
 from natslab._patches.comms import discard_comm
 from natslab.course.commands.comparison.outcome import OriginalRuns
-from natslab.drawing.svg import STATIC
+from natslab.drawing.attributes import STATIC
 from natslab.errors import LabError, NatslabError
 from natslab.loop import loop
 from natslab.magics.panel.comms import comm_data

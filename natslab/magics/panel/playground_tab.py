@@ -25,7 +25,7 @@ class PlaygroundTab:
         from natslab.course.playground.page import Page, load_stylesheets
         from natslab.course.playground.playground import Playground
         from natslab.course.playground.saved_goals import SavedGoals, find_progress_folder
-        from natslab.drawing.svg import STATIC
+        from natslab.drawing.attributes import STATIC
 
         esm = (STATIC / "playground.js").read_text(encoding="utf-8")
         self._module = {"op": "module", "esm": esm, "css": load_stylesheets()}

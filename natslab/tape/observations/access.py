@@ -86,7 +86,7 @@ def on_accounts(context: Context, event: Snap) -> Iterator[Observation]:
             renamed = f" as {clip(local)}" if local != subject else ""
             phrases.append(f"imported the {kind} {clip(subject)} from {clip(exporter)}{renamed}")
         for source, destinations in account.get("mappings", {}).items():
-            phrases.append(f"mapped {clip(source)} to {clip(' or '.join(destinations), 60)}")
+            phrases.append(f"mapped {clip(source)} to {clip(' or '.join(destinations))}")
         old, new = previous.get(name, []), context.shared.setdefault(name, phrases[:MAX_ENTRIES])
         removed = [f"no longer {each}" for each in old if each not in phrases]
         for change in removed + [each for each in new if each not in old]:

@@ -43,7 +43,7 @@ def on_mappings(context: Context, event: Snap) -> Iterator[Observation]:
     for source, destinations in rules.items():
         if any(known.get(source) == destinations for known in context.mappings.values()):
             continue
-        names = [clip(to, 64) + f" ({weight} %)" * (weight < 100) for to, weight in destinations]
+        names = [clip(to) + f" ({weight} %)" * (weight < 100) for to, weight in destinations]
         names[MAX_LISTED:] = ["others"] if names[MAX_LISTED:] else []
         observation = Observation("mapped", subjects=(source,), detail=join_names(names), evidence=source)
         if (remainder := 100 - sum(weight for _, weight in destinations)) > 0:

@@ -69,7 +69,7 @@ class Miss(NamedTuple):
         """The cause in a sentence that is short enough for a view's note."""
         if not (self.difference and self.interest):
             return self.cause
-        name, pattern = clip(self.interest.client), clip(self.interest.pattern, 60)
+        name, pattern = clip(self.interest.client), clip(self.interest.pattern)
         return f"{pattern} of {name} does not match: {self.difference}."
 
 
@@ -103,7 +103,7 @@ def explain_miss(
     renamed = None
     if subject != message.subject:
         former = next((each for each in listening if matches(each.pattern, message.subject)), None)
-        cause = f"A mapping changed its subject to {clip(subject, 60)}."
+        cause = f"A mapping changed its subject to {clip(subject)}."
         renamed = Miss("mapped", cause, "a mapping changed its subject", former)
         if former:
             return renamed
@@ -178,7 +178,7 @@ def _explain_ended(message: Undelivered, matching: list[Interest]) -> Miss | Non
         cause = f"The subscription of {name} had ended at its limit of "
         cause += f"{pluralize(last.reached_limit, 'message')}."
         return Miss("limit", cause, f"{name} had reached its limit", last)
-    cause = f"The subscription of {name} to {clip(last.pattern, 60)} had ended, and core NATS keeps nothing."
+    cause = f"The subscription of {name} to {clip(last.pattern)} had ended, and core NATS keeps nothing."
     return Miss("ended", cause, f"the subscription of {name} had ended", last)
 
 
@@ -199,7 +199,7 @@ def _explain_late(
     delay = "just" if seconds < 0.01 else format_interval(round(seconds, 2))
     keeper = "core NATS keeps nothing" + ", not even for a queue group" * bool(later.queue)
     cause = (
-        f"The subscription of {name} to {clip(later.pattern, 60)} reached the server {delay} afterwards, "
+        f"The subscription of {name} to {clip(later.pattern)} reached the server {delay} afterwards, "
         f"and {keeper}."
     )
     return Miss("late subscriber", cause, f"{name} subscribed later", later)
@@ -234,8 +234,8 @@ def _find_near_miss(
     name, pattern, interest = max(similar, key=lambda each: _count_shared(each[1], message.subject))
     owner = f"{clip(name)} had subscribed to" if interest else f"Stream {clip(name)} stores"
     difference = describe_near_miss(pattern, message.subject)
-    cause = f"{owner} {clip(pattern, 60)}, which does not match: {difference}."
-    return Miss("mismatch", cause, f"{clip(pattern, 40)} does not match it", interest, difference)
+    cause = f"{owner} {clip(pattern)}, which does not match: {difference}."
+    return Miss("mismatch", cause, f"{clip(pattern)} does not match it", interest, difference)
 
 
 def _count_shared(pattern: str, subject: str) -> int:

@@ -248,7 +248,7 @@ def is_user(client: str) -> bool:
     return client.partition("#")[0] in ("you", "hold")
 
 
-def clip(text: str, max_chars: int = 32) -> str:
+def clip(text: str, max_chars: int = 120) -> str:
     """Return a name with at most `max_chars` characters."""
     return text if len(text) <= max_chars else f"{text[: max_chars - 1]}…"
 
@@ -292,7 +292,7 @@ def _unite(a: tuple[str, ...], b: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _list_names(names: tuple[str, ...]) -> str:
-    shown = [clip(name, 32 if names[1:] else 60) for name in names[: MAX_LISTED + 1]]
+    shown = [clip(name) for name in names[: MAX_LISTED + 1]]
     return join_names(shown if len(shown) == len(names) else [*shown[:2], "others"])
 
 

@@ -84,7 +84,7 @@ class CounterView:
         elif not state.scrape.complete:
             sheet.sentence = "Some server reports are missing, so this is the last reported state."
         elif (first := next((row for row in sheet.rows if row.alarm), None)) and first.finding:
-            name = short_name(first.name, 24)
+            name = short_name(first.name)
             sheet.sentence = first_fitting(
                 f"{name}: {sanitize_text(first.finding)}", f"{name}: {first.detail}."
             )

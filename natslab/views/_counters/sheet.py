@@ -101,5 +101,5 @@ def join_parts(*parts: object) -> str:
 
 def empty_sheet(noun: str, filters: Iterable[str], note: str = "") -> Sheet:
     """Return a sheet without rows whose headline says that no `noun` was reported for `filters`."""
-    query = short_name(" ".join(filters), 24)
+    query = short_name(" ".join(filters))
     return Sheet(f"The servers report no {noun}{f' matching {query}' if query else ''}.", note)

@@ -92,7 +92,7 @@ def _build_sheet(state: State, kind: Kind) -> Sheet:
     messages = Count(sum(s.messages for s in streams), all(s.counted for s in streams))
     contents = f"{messages.format(kind.item)}, {format_size(sum(s.bytes for s in streams))}"
     first = sheet.rows[0]
-    name = short_name(first.name, 24)
+    name = short_name(first.name)
     if len(streams) == 1:
         headline = f"{name} stores {contents}."
         _add_details(state, streams[0], sheet)

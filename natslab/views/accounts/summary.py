@@ -71,7 +71,7 @@ def describe(state: State) -> tuple[str, str]:
 
 def describe_row(state: State, row: Import | Stop) -> str:
     """Return a sentence on how many messages crossed an import, or why a subject stayed in its account."""
-    subject = short_name(row.subject, 32)
+    subject = short_name(row.subject)
     if isinstance(row, Stop):
         stayed = "stayed" if row.count else "stays"
         return f"{subject} {stayed} in {short_name(row.account)}: {format_reason(state, row)}."

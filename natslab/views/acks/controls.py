@@ -25,7 +25,7 @@ def find_target(state: State, held: list[Held]) -> Held | None:
 
 def reply_action(verb: str, consumer: Consumer, seq: int, *, named: bool = False) -> Action:
     """Return the action that acks, naks or terminates a held message; `named` adds the consumer's name."""
-    label = f"{verb} {seq}" + (f" for {short_name(consumer.name, 20)}" if named else "")
+    label = f"{verb} {seq}" + (f" for {short_name(consumer.name)}" if named else "")
     return Action(command(f"natslab {verb}", consumer.stream, consumer.name, seq), label)
 
 

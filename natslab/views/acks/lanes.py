@@ -218,7 +218,7 @@ class Lanes:
     def draw_heading(self, consumer: Consumer, size: str) -> Mark:
         """Return the mark with a consumer's name (in font class `size`), its clients and a tooltip."""
         pen, y = Pen(f"lane/{consumer.key}"), self.names[consumer.key]
-        title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
+        title = f"Consumer {short_name(consumer.name)}: {format_counts(self.state, consumer)}."
         # The client behind `--hold` acts for the user, and "to hold" would read as a verb.
         clients = ["you" if name == "hold" else name for name in consumer.workers]
         pen.label("name", 24, y, consumer.name, f"{size} w6", max_width=84)
@@ -238,7 +238,7 @@ class Lanes:
                 free = self.plan.edge(consumer.floor) - 32 if self.plan.how == "cells" else 0
                 pen.label("who", 24, y + 14, text, "t11 ink3", max_width=max(88, free))
         if consumer.filters:
-            title += f" It filters on {', '.join(short_name(f, 40) for f in consumer.filters[:3])}."
+            title += f" It filters on {', '.join(short_name(f) for f in consumer.filters[:3])}."
         if consumer.reconstructed:
             title += (
                 " Its state is reconstructed from events because an in-memory consumer has no state file."
@@ -487,7 +487,7 @@ class Lanes:
     def describe_cell(self, consumer: Consumer, seq: int, cell: Cell | None, status: str) -> str:
         """Return the tooltip sentence that describes a message's state at a consumer."""
         name, subject = short_name(consumer.name), self.plan.stream.subjects.get(seq, "")
-        message = f"Message {format_int(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
+        message = f"Message {format_int(seq)}" + (f", {short_name(subject)}," if subject else "")
         if cell is None:
             if status == "stored":
                 return f"{message} is pending: {name} has not delivered it yet."

@@ -80,7 +80,7 @@ def draw(state: State) -> Scene:
 def _draw_idle_stream(state: State, name: str, y: float) -> Mark:
     """Return a one-line mark with a stream's counts, used when there are no lanes to draw."""
     pen, held = Pen(f"stream/{name}"), pluralize(state.streams[name].messages, "message")
-    text = f"{short_name(name, 40)}: {held}, {format_stream_counts(state, name)}"
+    text = f"{short_name(name)}: {held}, {format_stream_counts(state, name)}"
     pen.label("words", 24, y, shorten(text, state.width - 48, "t12"), "t12 ink3")
     return pen.group(f"{text}.")
 
@@ -109,9 +109,9 @@ def describe_omissions(plan: Plan) -> str:
 
 def _draw_other_stream(state: State, width: int, name: str, y: float) -> Mark:
     """Return the one-line "Also …" mark for a stream that is not in focus."""
-    pen, text = Pen(f"stream/{name}"), f"Stream {short_name(name, 30)}: {format_stream_counts(state, name)}"
+    pen, text = Pen(f"stream/{name}"), f"Stream {short_name(name)}: {format_stream_counts(state, name)}"
     pen.label("words", 24, y, shorten(text, min(700, width - 48), "t12"), "t12 ink3")
-    return pen.group(f"{text}. To show it: {command('%natslab view acks', short_name(name, 60))}")
+    return pen.group(f"{text}. To show it: {command('%natslab view acks', short_name(name))}")
 
 
 def legend(state: State, plan: Plan) -> list[Legend]:

@@ -56,7 +56,7 @@ def _summarize(state: State, stream: Stream | None, plan: Plan | None) -> tuple[
     """Return the headline and the note."""
     if stream is None:
         note = "Its messages will appear here, and below them what a consumer has done with each."
-        name = f" {short_name(state.of[0], 30)}" if state.of else ""
+        name = f" {short_name(state.of[0])}" if state.of else ""
         return describe(state) if describe_outage(state) else (f"There is no stream{name} yet.", note)
     consumers = state.of_stream(stream.name)
     if plan is not None:
@@ -205,7 +205,7 @@ class _Canvas:
         is_partial = visible < stream.messages and not stream.unlocated
         text = f"showing {visible} of {count}" if is_partial else f"{count} stored"
         heading.label("count", self.right, self.top, text, "t12 ink2 end", max_width=236)
-        self.pen.add(heading.group(f"Stream {short_name(stream.name, 60)} stores {count}."))
+        self.pen.add(heading.group(f"Stream {short_name(stream.name)} stores {count}."))
         for seq in self.seqs:
             pen, kept = Pen(f"col/{stream.name}/{seq}"), stream.holds(seq)
             self.draw_dot(pen, 0, self.box / 2, seq, "stored" if kept else "ghost")
@@ -252,7 +252,7 @@ class _Canvas:
         draw_name_and_counts(
             pen, consumer, {k: format_int(n) for k, n in counts.items()}, LEFT, self.right, y
         )
-        title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
+        title = f"Consumer {short_name(consumer.name)}: {format_counts(self.state, consumer)}."
         self.pen.add(pen.group(title, state={"ack floor": consumer.floor, **counts}))
 
     def draw_message(self, consumer: Consumer, seq: int, status: Status, y: float) -> None:

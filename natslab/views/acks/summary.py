@@ -292,7 +292,7 @@ def _explain_no_match(stream: Stream, consumers: list[Consumer]) -> str:
     if len(consumers) > 1:
         return "None of the stored messages will be delivered by any of these consumers."
     if consumer.filters:
-        filters = [short_name(f, 24) for f in consumer.filters[:3]] + ["others"] * bool(consumer.filters[3:])
+        filters = [short_name(f) for f in consumer.filters[:3]] + ["others"] * bool(consumer.filters[3:])
         scope = " from its start position on" if consumer.first != 1 or consumer.passed else ""
         return f"No stored message matches the consumer’s filter ({join_names(filters)}){scope}."
     if consumer.first > stream.first and not stream.within(consumer.first, stream.last):
@@ -312,7 +312,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
     if not state.streams:
         if state.of:
             return (
-                f"There is no stream named {short_name(state.of[0], 40)}.",
+                f"There is no stream named {short_name(state.of[0])}.",
                 advise_missing_stream(state.of[0]),
             )
         return (
@@ -320,14 +320,14 @@ def _describe_empty(state: State) -> tuple[str, str]:
             "To create one: %js stream add ORDERS --subjects 'orders.>' --defaults",
         )
     name = analysis.focused_stream(state)
-    stream, title = state.streams[name], short_name(name, 40)
+    stream, title = state.streams[name], short_name(name)
     consumers = state.of_stream(name)
     if not consumers:
         if len(state.of) > 1:
             return (
-                f"Stream {title} has no consumer named {short_name(state.of[1], 40)}.",
+                f"Stream {title} has no consumer named {short_name(state.of[1])}.",
                 "To create it: "
-                + command("%js consumer add", title, short_name(state.of[1], 40), flags="--pull --defaults"),
+                + command("%js consumer add", title, short_name(state.of[1]), flags="--pull --defaults"),
             )
         gone = state.deleted.get(name)
         if gone:

@@ -93,7 +93,7 @@ def draw_workers(
         facts = {"deliveries": consumer.clients[name], "unacked": len(held)} | (
             {"state": fate} if fate else {}
         )
-        pen.add(box.group(f"{short_name(name, 60)}: {', '.join(lines)}.", state=facts))
+        pen.add(box.group(f"{short_name(name)}: {', '.join(lines)}.", state=facts))
     if more := len(holdings) - len(names):
         text = f"and {Count(more, not consumer.has_more_clients).format('more worker')}"
         pen.label("more/workers", EDGE, top + HEIGHT + 16, text, "t12 ink3")

@@ -61,7 +61,7 @@ def describe(state: State) -> tuple[str, str]:
         return f"{join_names(state.firing)} {'is' if len(state.firing) == 1 else 'are'} firing.", note
     if state.problems:  # the rules see only exported metrics, and wait for minutes
         sentence = (
-            f"No alert is firing, but the doctor reports a problem with {short_name(state.problems[0], 24)}."
+            f"No alert is firing, but the doctor reports a problem with {short_name(state.problems[0])}."
         )
         return sentence, note or "For details: %natslab view overview"
     return "All alerts have cleared." if cleared else "No alert has fired.", note

@@ -76,7 +76,7 @@ def _draw_heading(stream: str, consumer: str, width: int, y: float) -> Group:
         heads |= {LEFT: "message", 204: "attempts"}
     for x, head in heads.items():
         pen.label(head, x, 38, "original (sequence)" if head == "original" else head, "t11 ink3")
-    return pen.group(f"Dead letters of consumer {short_name(consumer, 60)}.", y=y)
+    return pen.group(f"Dead letters of consumer {short_name(consumer)}.", y=y)
 
 
 def _attempt_icons(trail: Trail) -> list[str]:

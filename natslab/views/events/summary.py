@@ -42,7 +42,7 @@ def describe(state: State) -> tuple[str, str]:
             )
         if state.of:
             return (
-                f"There are no events for {join_names([short_name(o, 30) for o in state.of[:3]])} yet.",
+                f"There are no events for {join_names([short_name(o) for o in state.of[:3]])} yet.",
                 "",
             )
         return (

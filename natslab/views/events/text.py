@@ -39,7 +39,7 @@ def format_detail(entry: Entry) -> str:
     if entry.kind == "wire" and entry.verb == "delayed":
         return "in each direction"
     if entry.verb == "stood down":
-        return f"it could not reach a quorum; {short_name(entry.about, 20)} is now the leader"
+        return f"it could not reach a quorum; {short_name(entry.about)} is now the leader"
     if (entry.kind, entry.verb) in _EXPLANATIONS:
         return _EXPLANATIONS[entry.kind, entry.verb]
     if entry.kind in ("message", "stream") and entry.verb in ("exhausted", "purged"):
@@ -62,7 +62,7 @@ _EXPLANATIONS = {
 
 
 def _names_run(
-    entry: Entry, show: Callable[[str], str] = lambda name: short_name(name, 24), limit: int = 4
+    entry: Entry, show: Callable[[str], str] = lambda name: short_name(name), limit: int = 4
 ) -> Run:
     """Return a bold run that lists up to `limit` of an entry's items, formatted by `show`, plus "N more"."""
     shown = [show(item) for item in entry.items[:limit]]
@@ -104,7 +104,7 @@ def _server_runs(entry: Entry) -> list[Run]:
 def _format_link(key: str) -> str:
     """Return the link key "a>b" as "a–b", with shortened names."""
     a, _, b = key.partition(">")
-    return f"{short_name(a, 16)}–{short_name(b, 16)}"
+    return f"{short_name(a)}–{short_name(b)}"
 
 
 def _wire_runs(entry: Entry) -> list[Run]:
@@ -132,7 +132,7 @@ def _wire_runs(entry: Entry) -> list[Run]:
 
 def _client_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a client entry, e.g. "shop connected to n1"."""
-    servers = join_names([short_name(p, 20) for p in entry.places]) if entry.places else ""
+    servers = join_names([short_name(p) for p in entry.places]) if entry.places else ""
     if len(entry.places) > 4:
         servers = pluralize(len(entry.places), "server")
     single = len(entry.items) == 1
@@ -152,7 +152,7 @@ def _client_runs(entry: Entry) -> list[Run]:
     # A single client that did this repeatedly gets a repeat count.
     repeats = f" {format_int(entry.count)} times" if single and entry.count > 1 else ""
     if single:
-        return [(short_name(entry.items[0], 24), NAME), (phrases[entry.verb] + repeats, "")]
+        return [(short_name(entry.items[0]), NAME), (phrases[entry.verb] + repeats, "")]
     return [(entry.affected.format("client"), NAME), (phrases[entry.verb] + ": ", ""), _names_run(entry)]
 
 
@@ -160,8 +160,8 @@ def _format_asset(item: str, kind: str) -> str:
     """Return "STREAM", or "CONSUMER on STREAM" for a consumer, from the item "STREAM [CONSUMER]"."""
     stream, _, consumer = item.partition(" ")
     if kind == "consumer" and consumer:
-        return f"{short_name(consumer, 24)} on {short_name(stream, 24)}"
-    return short_name(stream, 24)
+        return f"{short_name(consumer)} on {short_name(stream)}"
+    return short_name(stream)
 
 
 def _asset_runs(entry: Entry) -> list[Run]:
@@ -215,10 +215,10 @@ def format_group(title: str) -> str:
     if title == "meta":
         return "the meta group"
     if kind == "stream" and rest:
-        return f"stream {short_name(rest, 24)}"
+        return f"stream {short_name(rest)}"
     if kind == "consumer" and rest:
         return f"consumer {_format_asset(rest, 'consumer')}"
-    return f"group {short_name(title, 24)}"
+    return f"group {short_name(title)}"
 
 
 def _leader_runs(entry: Entry) -> list[Run]:
@@ -226,10 +226,10 @@ def _leader_runs(entry: Entry) -> list[Run]:
     groups, _ = _names_run(entry, format_group, 3)
     if entry.verb == "leads":
         if entry.places:
-            return [(short_name(entry.places[0], 20), NAME), (f" became the leader of {groups}", "")]
+            return [(short_name(entry.places[0]), NAME), (f" became the leader of {groups}", "")]
         return [("a server", NAME), (f" became the leader of {groups}", "")]
     if entry.verb == "stood down":
-        server = (short_name(entry.places[0], 20), NAME) if entry.places else ("a former leader", "")
+        server = (short_name(entry.places[0]), NAME) if entry.places else ("a former leader", "")
         return [server, (f" stepped down as the leader of {groups}", "")]
     runs = {
         "nobody": (f"{groups} {'has' if len(entry.items) == 1 else 'have'} no leader", ""),
@@ -246,12 +246,12 @@ def _message_runs(entry: Entry) -> list[Run]:
     stream, _, consumer = entry.about.partition(" ")
     single = len(entry.items) == 1
     messages = f"message {entry.items[0]}" if single else entry.affected.format("message"), NAME
-    suffix = f" in {short_name(stream, 24)}"
+    suffix = f" in {short_name(stream)}"
     if not single:
         shown = entry.items[:5]
         suffix += f" ({', '.join(shown)}{', …' if entry.items[5:] else ''})"
     suffix += _format_repeats(entry)
-    consumer_run = (short_name(consumer, 24), NAME)
+    consumer_run = (short_name(consumer), NAME)
     if entry.verb == "nak":
         return [consumer_run, (" sent a nak for ", ""), messages, (suffix, "")]
     if entry.verb == "term":
@@ -269,7 +269,7 @@ def _message_runs(entry: Entry) -> list[Run]:
 
 def _health_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a server health entry, e.g. "n1 disconnected a slow consumer"."""
-    server = (short_name(entry.items[0], 24), NAME)
+    server = (short_name(entry.items[0]), NAME)
     slow = "a slow consumer" if entry.count == 1 else f"{format_int(entry.count)} slow consumers"
     phrases = {
         "slow consumer": f" disconnected {slow}",
@@ -291,7 +291,7 @@ def _fault_runs(entry: Entry) -> list[Run]:
 def _check_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a passed or failed check, or for a prediction."""
     prefix = {"check": "check passed: ", "bet": "prediction: "}.get(entry.verb, "check failed: ")
-    return [(prefix, ""), (short_name(entry.items[0], 80), NAME)]
+    return [(prefix, ""), (short_name(entry.items[0]), NAME)]
 
 
 _FORMATTERS: dict[str, Callable[[Entry], list[Run]]] = {

@@ -88,7 +88,7 @@ def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
         name = pluralize(len(entry.names), "more consumer" if len(row.consumers) > 1 else "consumer")
         pen.label("name", left, box.y + 17, name, "t12 w6", max_width=room)
     else:
-        name = f"Consumer {short_name(entry.names[0], 60)}"
+        name = f"Consumer {short_name(entry.names[0])}"
         taken = text_width(entry.aside, "t11") + 8 if entry.aside else 0
         draw_heading(pen, left, box.y + 17, "consumer", entry.names[0], room - taken)
     if entry.aside:

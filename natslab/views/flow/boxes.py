@@ -96,9 +96,7 @@ def _describe_part(state: State, options: Options, part: Part, verb: str) -> str
     """Return a box's tooltip."""
     total = "at least " * (state.is_partial or part.is_partial) + pluralize(part.count, options.noun)
     status = part.status and f" ({part.status})"
-    return (
-        f"{short_name(part.name, 60)}{status} {verb} {total}{' here' * (part.is_group and bool(part.ports))}."
-    )
+    return f"{short_name(part.name)}{status} {verb} {total}{' here' * (part.is_group and bool(part.ports))}."
 
 
 def _draw_compact(state: State, part: Part, after: str = "") -> Pen:

@@ -141,7 +141,7 @@ def _draw_server(state: State, plan: Plan, group: raft.Group | None, name: str) 
     pen.label("name", box.x + 14, box.y + 23, text, "t14 w6")
     x, right = box.x + 24 + text_width(text, "t14 w6"), box.right - plan.options.server_slot[0] - 20
     if role == "leader" and group:
-        words = f"leader of {short_name(group.stream, 14)}" if box.w > 300 else role
+        words = f"leader of {short_name(group.stream)}" if box.w > 300 else role
         width = text_width(words, "t11 w6") + 10
         pen.rect("badge", x, box.y + 9, width, 19, "fill ink", 9.5)
         pen.label("leader", x + width / 2, box.y + 22.5, words, "t11 w6 ground middle")

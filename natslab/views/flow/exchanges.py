@@ -103,7 +103,7 @@ def _end_sentence(text: str) -> str:
 def _describe_storage(channel: Channel) -> tuple[str, str]:
     """Return a headline and a note on who has written to a stream or bucket, and who has read from it."""
     senders, receivers = _list_clients([channel.senders]), _list_clients([channel.receivers])
-    place = f"the {'bucket' if channel.is_bucket else 'stream'} {short_name(channel.label, 30)}"
+    place = f"the {'bucket' if channel.is_bucket else 'stream'} {short_name(channel.label)}"
     if not senders:
         return f"{_join(receivers)} read from {place}.", ""
     action = f"{'wrote' if channel.is_bucket else 'published'} to {place}"

@@ -96,9 +96,7 @@ def _draw_copies(plan: Plan) -> Iterator[Mark]:
 
 
 def _draw_dropped(plan: Plan, key: str, row: Row, message: Message) -> Mark:
-    title = (
-        f"{name_message(plan.options, message.number)} on {short_name(message.subject, 60)} reached nobody."
-    )
+    title = f"{name_message(plan.options, message.number)} on {short_name(message.subject)} reached nobody."
     at, sign = locate_drop(plan, row), "×" * plan.has_lanes  # beside its label, a number looks like a count
     return draw_dot(key, at, message.number, "dead", title, message.id, f"drop/{message.id}", sign=sign)
 
@@ -126,7 +124,7 @@ def _draw_subject(options: Options, row: Row) -> Mark:
         if channel.queue
         else ["routing", unquote_wildcards(channel.name)]
     )
-    return pen.group(f"Core NATS passes on {short_name(name, 80)} without storing it.", opens=opens)
+    return pen.group(f"Core NATS passes on {short_name(name)} without storing it.", opens=opens)
 
 
 def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
@@ -154,7 +152,7 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
     taken = text_width(f"{kind} ", "t13") + text_width(channel.label, "t13 w6") + 10
     if row.aside and room - taken > 40:
         pen.label("aside", left + taken, box.y + 20, row.aside, "t11 ink2", max_width=room - taken)
-    yield pen.group(f"The {kind} {short_name(channel.label, 80)}: {count}.", opens=[view, channel.label])
+    yield pen.group(f"The {kind} {short_name(channel.label)}: {count}.", opens=[view, channel.label])
     if stream and row.has_belt:
         yield from draw_belt(plan.options, row, stream)
     yield from draw_consumers(state, plan.options, row)

@@ -115,7 +115,7 @@ def format_news(news: News, options: Options) -> list[str]:
     own = options if news.number else DEFAULTS  # the noun is for the messages that the application numbers
     message = name_message(own, news.number)
     held = message if news.count == 1 else pluralize(news.count, own.noun)
-    subject, topic = short_name(news.subject, 30), short_name(news.topic, 30)
+    subject, topic = short_name(news.subject), short_name(news.topic)
     if news.kind in ("stored", "delivered", "refused") and (bucket := Channel("stream", subject)).is_bucket:
         subject = f"bucket {bucket.label}"
         if news.number and bucket.name.startswith("KV_"):

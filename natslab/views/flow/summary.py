@@ -102,11 +102,11 @@ def describe_traffic(state: State, options: Options, channels: list[Channel]) ->
 def _describe_rest(options: Options, channels: list[Channel], exchange: list[Channel]) -> str:
     """Return a sentence about the exchange's dropped messages, or else about another exchange, or ""."""
     if lossy := next((channel.last_dropped for channel in exchange if channel.last_dropped), None):
-        return f"At least one {options.noun} on {short_name(lossy.subject, 30)} reached nobody."
+        return f"At least one {options.noun} on {short_name(lossy.subject)} reached nobody."
     if both := next((channel for channel in exchange if channel.shared), None):
         total = sum(channel.sent for channel in exchange)
         which = "Some of them" if both.shared < total else f"The same {options.noun}{'s' * (total > 1)}"
-        return f"{which} also went to the stream {short_name(both.stream, 30)}."
+        return f"{which} also went to the stream {short_name(both.stream)}."
     rest = [c for c in channels if not any(c is each or c.stream == each.name for each in exchange)]
     other = choose_exchange(rest)
     return f"Also, {describe_exchange(options, other)[0]}" if other else ""
@@ -128,7 +128,7 @@ def table(state: State) -> Table:
     ) -> None:
         result.keys.append(key)
         texts = (format_total(state, n, is_partial) if n else "" for n in counts)
-        result.rows.append([short_name(name, 80), kind, *texts, status])
+        result.rows.append([short_name(name), kind, *texts, status])
 
     plan = make_plan(state, DEFAULTS)
 

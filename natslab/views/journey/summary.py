@@ -37,7 +37,7 @@ def summarize(state: State, case: Case | None) -> tuple[str, str]:
         return describe_outage(
             state
         ) or "No messages have been traced yet.", f"Publish a message, or send a dry run: {line}"
-    subject, loss = short_name(case.subject, 32), case.loss
+    subject, loss = short_name(case.subject), case.loss
     names = [short_name(name) for name in case.receivers]
     receivers = join_names([*names[:2], "others"] if names[3:] else names)
     reached = f"{'would reach' if case.dry else 'reached'} {receivers}"
@@ -75,9 +75,7 @@ def step(state: State) -> str:
     case = case_of(state)
     if case is None or (case.gap and case.loss is None):
         return ""
-    return (
-        f"{'dry run' if case.dry else short_name(case.subject, 20)} {'is lost' if case.loss else 'arrives'}"
-    )
+    return f"{'dry run' if case.dry else short_name(case.subject)} {'is lost' if case.loss else 'arrives'}"
 
 
 def table(state: State) -> Table:

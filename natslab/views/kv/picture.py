@@ -64,7 +64,7 @@ def draw(state: State) -> Scene:
         y = section.bottom + 18
     for bucket in others:
         text = "deleted" if bucket.gone < math.inf else format_keys(bucket)
-        runs = [(short_name(bucket.name, 40), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
+        runs = [(short_name(bucket.name), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
         scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
         y += 24
     scene.height = y + 2
@@ -87,7 +87,7 @@ def _build_controls(state: State) -> list[Action]:
         value = key.value or "1"
         next_value = str(int(value) + 1) if value.isdigit() and len(value) < 10 else "1"
         actions.append(
-            Action(command("nats kv put", name, key.name, next_value), f"Put {short_name(key.name, 12)}")
+            Action(command("nats kv put", name, key.name, next_value), f"Put {short_name(key.name)}")
         )
         if key.value is not None:
             actions.append(Action(command("nats kv del", name, key.name, flags="-f"), "Delete key"))
@@ -168,7 +168,7 @@ class _Section:
         runs = [(name, "t14 ink3 strike" if gone else "t14 w6"), (text, "t12 ink3")]
         pen.label("name", NAMES, self.top + 14, runs)
         pen.label("facts", self.plan.at.end, self.top + 14, counts, "t12 ink3 end num")
-        full = short_name(bucket.name, 60)
+        full = short_name(bucket.name)
         title = (
             f"Bucket {full} ({format_settings(bucket) or 'settings unknown'}) is backed by the stream "
             f"KV_{full}."
@@ -264,7 +264,7 @@ class _Section:
         x = NAMES + text_width(text, "t11 w6") + 8
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:
             pen.add(*pips(f"{pen.key}/pip", x, y + 6, kept, depth))
-        title = f"Key {short_name(key.name, 80)}: {text} {'revision' if text == '1' else 'revisions'} stored"
+        title = f"Key {short_name(key.name)}: {text} {'revision' if text == '1' else 'revisions'} stored"
         title += f", {pluralize(key.written, 'write')} observed."
         self.pen.add(pen.group(title, state={"kept": kept, "history": depth}))
 
@@ -280,7 +280,7 @@ class _Section:
         removal = "" if entry.kept else f"; {REMOVAL_TEXTS[entry.why]}"
         ttl = effective_ttl(self.bucket, entry)
         remaining = f"; {max(0.0, entry.t + ttl - self.state.now):.1f} s left" if ttl and entry.kept else ""
-        return f"Revision {entry.rev} of {short_name(key.name, 40)}: {content}{writer}{removal}{remaining}."
+        return f"Revision {entry.rev} of {short_name(key.name)}: {content}{writer}{removal}{remaining}."
 
     def draw_revision(self, key: Key, entry: Entry, y: float, end: float) -> None:
         """Draw one revision: a box with its value, no further right than `end`, or a symbol for its op."""
@@ -394,7 +394,7 @@ class _Section:
         pen.add(*sign(mark_key, x + 8, line - 1))
         pen.label("head", x + 24, line - (-3 if below else 1), head, "t13 w6")
         pen.label("words", start, line + (3 if below else 15), text, "t12 ink3", max_width=max_width)
-        title = f"A write to {short_name(key.name, 40)}{writer} was {format_verdict(attempt)}."
+        title = f"A write to {short_name(key.name)}{writer} was {format_verdict(attempt)}."
         self.pen.add(pen.group(title, state={"expected": attempt.expected, "ok": attempt.ok}))
         target = attempt.rev or attempt.actual
         if attempt.expected < 0 or (target and target not in plan.revs):
@@ -486,7 +486,7 @@ class _Section:
         text_x = min(text_x, max(free, plan.at.end - text_width(text, "t12") - 1))
         pen.label("words", text_x, y + 4.5, text, "t12 ink2", max_width=self.plan.at.end - text_x)
         late = ", behind" if is_behind(bucket, watcher) and not gone else ""
-        scope = short_name(watcher.pattern, 60) or "all keys"
+        scope = short_name(watcher.pattern) or "all keys"
         title = f"{name} watches {scope}: last received revision {watcher.rev}{late}; {text}."
         self.pen.add(pen.group(title, state={"revision": watcher.rev, "done": watcher.done >= 0}))
         if not gone:

@@ -99,7 +99,7 @@ def describe(state: State) -> tuple[str, str]:
             return describe_outage(state), "Buckets appear here once a server is running."
         if state.of:
             name = state.of[0].split("/", 1)[0]
-            return f"There is no bucket named {short_name(name, 30)} yet.", _create_hint(name)
+            return f"There is no bucket named {short_name(name)} yet.", _create_hint(name)
         return "There are no key-value buckets yet.", _create_hint("CFG")
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
     note = join_note(_notes(state, bucket))

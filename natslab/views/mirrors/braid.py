@@ -27,7 +27,7 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
     slot_width = width_for_numbers([n for copy_seq, seq, _ in arrivals for n in (copy_seq, seq)])
     pitch = slot_width + GAP
     arrivals = arrivals[-max_slots(places, slot_width) :]
-    title = f"{short_name(stream.name, 40)}\u2002"
+    title = f"{short_name(stream.name)}\u2002"
     text = f"{pluralize(len(links), 'source')}: its own sequence numbers above, the sources' in the boxes"
     if places is SLIM:
         text = "columns: its own sequence numbers"
@@ -100,8 +100,8 @@ def _draw_slot(
     pen.rect("box", 0, 0, slot_width, SLOT, shape, 5, width=1.75 if present else 1.0)
     pen.label("n", slot_width / 2, 15, str(seq), f"t11 num middle{'' if present else ' ink3'}")
     return pen.group(
-        f"Message {copy_seq} in {short_name(stream.name, 40)} is a copy of message {seq} in "
-        f"{short_name(link.origin, 40)}.",
+        f"Message {copy_seq} in {short_name(stream.name)} is a copy of message {seq} in "
+        f"{short_name(link.origin)}.",
         x=x,
         y=y - SLOT / 2,
         state={"what": status},
@@ -119,6 +119,6 @@ def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> 
         pen.label("count", places.side, y + 6, text, "t20 w6 num")
         x = places.side + text_width(text, "t20 w6") + 6
         pen.label("word", x, y + 5, "copied", "t12 ink3")
-    name = short_name(link.origin, 40)
-    title = f"{short_name(stream.name, 40)} has copied {count.format('message')} from {name}."
+    name = short_name(link.origin)
+    title = f"{short_name(stream.name)} has copied {count.format('message')} from {name}."
     return pen.group(title, state={"came": link.carried})

@@ -183,7 +183,7 @@ class _Block:
             y += 40
             text = (
                 f"and {pluralize(len(self.block.rest), 'more copy', 'more copies')} of "
-                f"{short_name(self.block.origin, 40)}"
+                f"{short_name(self.block.origin)}"
             )
             self.pen.label(f"more/{self.block.origin}", NAMES, y, text, "t12 ink3")
         return y + 26
@@ -201,7 +201,7 @@ class _Block:
             classes, width, dash = "edge dead", 2.0, "4 3"
         elif link.moved >= self.state.now - RECENTLY:
             classes, width = "edge flight", 3.0
-        title = f"{short_name(link.copy, 40)} copies from {short_name(link.origin, 40)}"
+        title = f"{short_name(link.copy)} copies from {short_name(link.origin)}"
         title += f": {format_filters(link)}." if format_filters(link) else "."
         d = points_path(self.pipe_points(y), 10)
         return path(f"pipe/{link.origin}>{link.name}", d, f"{classes} way", width, dash=dash, title=title)
@@ -246,13 +246,13 @@ class _Block:
                 self.draw_unknown(mark_key, x, y, origin, seq)
             elif origin.has(seq):
                 subject = origin.recent.get(seq, "")
-                suffix = f", {short_name(subject, 60)}" if subject else ""
-                title = f"Message {seq} in {short_name(origin.name, 40)}{suffix}."
+                suffix = f", {short_name(subject)}" if subject else ""
+                title = f"Message {seq} in {short_name(origin.name)}{suffix}."
                 self.draw_slot(mark_key, x, y, str(seq), "here", title)
             else:
                 reason = "deleted" if origin.gone < math.inf else origin.missing.get(seq, unknown)
                 gone.append((x, REASON_LABELS.get(reason, reason)))
-                title = f"{short_name(origin.name, 40)} has no message {seq} ({gone[-1][1]})."
+                title = f"{short_name(origin.name)} has no message {seq} ({gone[-1][1]})."
                 self.draw_slot(mark_key, x, y, str(seq), "gone", title)
         used, previous, end = 0.0, "", 0.0
         for x, reason in gone:
@@ -290,7 +290,7 @@ class _Block:
 
     def draw_unknown(self, key: str, x: float, y: float, stream: Stream, seq: int) -> None:
         """Draw the box of a message that may be among removals which were only counted."""
-        title = f"Message {seq} may have been removed from {short_name(stream.name, 40)}."
+        title = f"Message {seq} may have been removed from {short_name(stream.name)}."
         self.draw_slot(key, x, y, str(seq), "unknown", title)
 
     def draw_bar(self, key: str, stream: Stream, y: float, first: int, last: int) -> None:
@@ -308,7 +308,7 @@ class _Block:
             self.pen.label(f"{key}/empty", self.dims.grid, y + 4.5, "empty", "t12 ink3")
             return
         title = (
-            f"{short_name(stream.name, 40)} stores {pluralize(stream.messages, 'message')} "
+            f"{short_name(stream.name)} stores {pluralize(stream.messages, 'message')} "
             f"({format_range(stream)})."
         )
         details = {"first": first, "last": last}
@@ -349,10 +349,7 @@ class _Block:
                 max_width=dims.side - dims.grid - 30,
             )
         pen.add(*self.status_notes(key, link, y, kept))
-        title = (
-            f"{short_name(link.copy, 40)}, {format_kind(link, copy)} of "
-            f"{short_name(link.origin, 40)}: {text}."
-        )
+        title = f"{short_name(link.copy)}, {format_kind(link, copy)} of {short_name(link.origin)}: {text}."
         if cut_off_reason(state, link):
             title = f"{title[:-1]}: {cut_off_reason(state, link)}."
         details = {"behind": lag, "reached": reached(state, link), "kept": kept}
@@ -386,9 +383,9 @@ class _Block:
         bounce = next((b for b in reversed(self.state.bounces) if b.stream == link.copy), None)
         if bounce is not None and link.mirror and link.cut == math.inf:
             y += 16 if text else 0
-            client, subject = short_name(bounce.client) or "A client", short_name(bounce.subject, 60)
+            client, subject = short_name(bounce.client) or "A client", short_name(bounce.subject)
             error = f"{sanitize_text(bounce.error)}, {bounce.code}"
-            title = f"{client} published to {subject} for {short_name(link.copy, 40)}: {error}."
+            title = f"{client} published to {subject} for {short_name(link.copy)}: {error}."
             details = {"what": "refused"}
             pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)
             text = f"write rejected ({bounce.code})" if dims is WIDE else "write rejected"
@@ -402,21 +399,21 @@ class _Block:
         numbers = dict(link.pairs)
         if not link.mirror and not link.pairs and end >= block.low:
             line = f"M{block.x(block.low):g} {y:g}H{block.x(min(end, block.high)) + self.block.slot:g}"
-            title = f"{short_name(link.copy, 40)} has copied all matching messages up to sequence {end}."
+            title = f"{short_name(link.copy)} has copied all matching messages up to sequence {end}."
             mark_key = f"link/{link.origin}>{link.name}/line"
             self.pen.path(mark_key, line, "edge stored way", 3, title=title)
         for seq in range(block.low, block.high + 1):
             x, mark_key = block.x(seq), f"msg/{link.origin}/{seq}@{link.name}"
             copy_seq = seq if link.mirror else numbers.get(seq, 0)
             light = f"msg/{link.origin}/{seq}"
-            name = short_name(link.copy, 40)
+            name = short_name(link.copy)
             is_copy = copy_seq and not (link.mirror and link.cut < math.inf and seq > origin.last)
             if is_copy and copy.may_lack(copy_seq):
                 self.draw_unknown(mark_key, x, y, copy, copy_seq)
             elif is_copy and copy.has(copy_seq):
                 gone = bool(origin.last) and not origin.has(seq) and link.cut == math.inf
                 number = f" as sequence {copy_seq}" if copy_seq != seq else ""
-                title = f"Message {seq} from {short_name(link.origin, 40)} is stored in {name}{number}"
+                title = f"Message {seq} from {short_name(link.origin)} is stored in {name}{number}"
                 ending = ", but was removed from the origin." if gone else "."
                 self.draw_slot(
                     mark_key, x, y, str(copy_seq), "spared" if gone else "here", title + ending, light
@@ -446,7 +443,7 @@ class _Block:
             upstream = min(origin.first if origin.messages else last + 1, last + 1)
             if copy.messages and link.cut == math.inf and upstream > copy.first:
                 title = (
-                    f"{short_name(link.copy, 40)} still stores the messages before {upstream}, which "
+                    f"{short_name(link.copy)} still stores the messages before {upstream}, which "
                     "were removed from the origin."
                 )
                 attrs = {"width": 1.75, "title": title, "state": {"what": "spared"}}
@@ -454,7 +451,7 @@ class _Block:
                 self.pen.rect(f"{key}/spared", x0, y - 8, width, 16, "ink edge base-panel2", 3, **attrs)
         elif end >= block.low:
             x1, faint = block.x(min(end, block.high) + 1), 0.6 if link.patterns else 1.0
-            title = f"{short_name(link.copy, 40)} has copied all matching messages up to sequence {end}."
+            title = f"{short_name(link.copy)} has copied all matching messages up to sequence {end}."
             width = max(2.0, x1 - dims.grid)
             self.pen.rect(
                 f"{key}/bar", dims.grid, y - 8, width, 16, "stored fill", 3, title=title, opacity=faint
@@ -463,7 +460,7 @@ class _Block:
         if lag and origin.last > end:
             x0, x1 = block.x(max(end + 1, block.low)) + 2, block.x(origin.last + 1)
             title, details = (
-                f"{short_name(link.copy, 40)} has not yet copied {pluralize(lag, 'message')}.",
+                f"{short_name(link.copy)} has not yet copied {pluralize(lag, 'message')}.",
                 {"what": "lag"},
             )
             self.pen.rect(
@@ -486,7 +483,7 @@ class _Block:
                 y=y,
                 t0=link.moved,
                 t1=link.moved,
-                title=f"{short_name(link.copy, 40)} has reached sequence "
+                title=f"{short_name(link.copy)} has reached sequence "
                 f"{format_int(reached(self.state, link))}.",
             )
         )

@@ -49,7 +49,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
     if describe_outage(state):
         return describe_outage(state), "Mirrors and sources appear here once a server is running."
     if state.of:
-        return f"No mirror or source involves {short_name(state.of[0], 30)}.", ""
+        return f"No mirror or source involves {short_name(state.of[0])}.", ""
     names = [s.name for s in state.streams.values() if s.is_reported]
     if not names:
         return (
@@ -65,7 +65,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
 
 def _short(stream: str) -> str:
     """Return a stream name shortened to 24 characters for use in a sentence."""
-    return short_name(stream, 24)
+    return short_name(stream)
 
 
 def _headline(state: State, links: list[Link]) -> str:
@@ -337,8 +337,7 @@ def format_totals(state: State) -> str:
 def block_title(block: Block) -> str:
     """Return a sentence that says how many copies a block's origin has."""
     return (
-        f"{short_name(block.origin, 60)} has "
-        f"{pluralize(len(block.links) + len(block.rest), 'copy', 'copies')}."
+        f"{short_name(block.origin)} has {pluralize(len(block.links) + len(block.rest), 'copy', 'copies')}."
     )
 
 

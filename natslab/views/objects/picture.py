@@ -89,9 +89,7 @@ def _draw_heading(section: Section, width: int, y: float) -> Group:
         x = CHUNKS if width == WIDTH else LEFT
         pen.label("chunks", x, 52, "chunks, by stream sequence number", "t11 ink3")
         pen.label("meta", x + META + SLOT_WIDTH / 2, 52, "meta record", "t11 ink3 middle")
-    return pen.group(
-        f"{short_name(bucket.name, 60)}: {format_contents(section)}, {format_usage(section)}.", y=y
-    )
+    return pen.group(f"{short_name(bucket.name)}: {format_contents(section)}, {format_usage(section)}.", y=y)
 
 
 def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
@@ -147,7 +145,7 @@ def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
         actions.append(
             Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge orphaned chunks")
         )
-    title = f"{short_name(name, 80)}: {format_status(row)}, {format_detail(row)}."
+    title = f"{short_name(name)}: {format_status(row)}, {format_detail(row)}."
     return pen.group(title, y=top, actions=actions, classes="menu" if actions else "")
 
 

@@ -18,7 +18,7 @@ def describe(state: State) -> tuple[str, str]:
     if not state.buckets:
         if offline := describe_outage(state):
             return offline, ""
-        line = command("%js object add", short_name(state.of[0], 40) if state.of else "FILES")
+        line = command("%js object add", short_name(state.of[0]) if state.of else "FILES")
         return (
             "There is no such object store." if state.of else "There are no object stores."
         ), f"To create one: {line}"
@@ -51,7 +51,7 @@ def _describe_section(section: Section) -> tuple[str, str]:
         )
     # Each put that has left chunks behind has its own row.
     alike = [each for each in section.rows if (each.status, each.name) == (row.status, row.name)]
-    name, chunks = f"“{short_name(row.name, 24)}”", pluralize(sum(each.kept for each in alike), "chunk")
+    name, chunks = f"“{short_name(row.name)}”", pluralize(sum(each.kept for each in alike), "chunk")
     size, is_single = format_size(sum(each.bytes for each in alike)), len(alike) == 1
     match row.status:
         case "damaged":
@@ -114,7 +114,7 @@ def format_detail(row: Row) -> str:
         case "whole":
             return f"{format_int(row.kept)} of {expected}"
         case "link":
-            return f"to {short_name(row.meta.link, 40)}"
+            return f"to {short_name(row.meta.link)}"
         case "replaced":
             return f"{expected} removed"
         case "deleted":

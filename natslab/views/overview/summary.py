@@ -36,7 +36,7 @@ def headline(overview: Overview) -> str:
     findings, servers = overview.problems, _describe_servers(overview)
     if not findings:
         return servers + _describe_no_problems(overview)
-    first, count = short_name(findings[0].name, 24), spell_number(len(findings))
+    first, count = short_name(findings[0].name), spell_number(len(findings))
     problems = f"{count.capitalize()} problems need attention, starting with “{first}”."
     noun = findings[0].kind.partition(" ")[0].rstrip(",")
     kind = f"{noun.capitalize()} " if noun in _NOUNS else ""
@@ -82,15 +82,15 @@ def describe(state: State) -> tuple[str, str]:
         notes.append(leaderless)
     if not state.detail:
         notes += [
-            f"No longer reported: {short_name(f.name, 24)} ({format_rule(f.rule)})." for f in state.resolved
+            f"No longer reported: {short_name(f.name)} ({format_rule(f.rule)})." for f in state.resolved
         ]
-        notes += [f"{short_name(f.name, 24)}: {sanitize_text(f.sentence)}" for f in state.findings[:2]]
+        notes += [f"{short_name(f.name)}: {sanitize_text(f.sentence)}" for f in state.findings[:2]]
     return sentence, fill_note(state, notes)
 
 
 def _describe_leaderless(overview: Overview) -> str:
     """Return a sentence that names the streams without a responding leader; "" if there are none."""
-    names = [short_name(name, 24) for name in overview.leaderless]
+    names = [short_name(name) for name in overview.leaderless]
     subject = f"Streams {list_some(names, 2)} have" if names[1:] else f"Stream {''.join(names)} has"
     return f"{subject} no responding leader." if names else ""
 

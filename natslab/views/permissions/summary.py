@@ -78,8 +78,8 @@ def _describe_test(state: State, cells: list[Cell]) -> tuple[str, list[str]]:
 
 def _list_allowed(cells: list[Cell]) -> str:
     """Return a short phrase for the subjects of those cells that are allowed."""
-    allowed = [short_name(cell.subject, 32) for cell in cells if cell.outcome == "allowed"]
-    denied = [short_name(cell.subject, 32) for cell in cells if cell.outcome != "allowed"]
+    allowed = [short_name(cell.subject) for cell in cells if cell.outcome == "allowed"]
+    denied = [short_name(cell.subject) for cell in cells if cell.outcome != "allowed"]
     if not allowed:
         return "reply subjects" if any(cell.outcome == "answer" for cell in cells) else "none"
     if not denied:

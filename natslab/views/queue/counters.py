@@ -53,7 +53,7 @@ def build_chart(state: State) -> Chart:
     )
     groups.sort(key=lambda g: (g.name, g.detail))
     if not groups:
-        about = f" matching {short_name(join_names(state.of), 40)}" if state.of else ""
+        about = f" matching {short_name(join_names(state.of))}" if state.of else ""
         return Chart(state.traffic, f"The servers report no queue groups{about}.", "")
     if len(groups) > MAX_GROUPS:
         title = f"{pluralize(len(groups), 'queue group')} with {pluralize(len(members), 'member')}"
@@ -71,7 +71,7 @@ def build_chart(state: State) -> Chart:
         for group in groups
     ]
     shares = [
-        f"{short_name(g.members[0][1].queue, 14)} has {pluralize(len(g.members), 'member')}" for g in groups
+        f"{short_name(g.members[0][1].queue)} has {pluralize(len(g.members), 'member')}" for g in groups
     ]
     note = "The servers count the messages delivered to each member, not the messages it has processed."
     return Chart(state.traffic, f"{join_names(shares)}.", note, sections)

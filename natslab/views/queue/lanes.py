@@ -205,10 +205,10 @@ class Lanes:
         last = y - step
         bottom = last + below
         self.gates[group.name] = (first + last) / 2
-        name, text = short_name(group.name, 30), "queue group: each message goes to one member"
+        name, text = short_name(group.name), "queue group: each message goes to one member"
         captions = [text, "queue group: one member per message", "queue group"]
         if group.consumer:
-            text = f"consumer {short_name(group.consumer, 40)}"
+            text = f"consumer {short_name(group.consumer)}"
             captions = [text, "consumer"]
         key = f"hull/{group.name}"
         title, details = f"{name}: {describe_fairness(self.state, group) or text}.", {"messages": group.total}
@@ -378,7 +378,7 @@ class Lanes:
         message = self.state.messages.get(brick.id)
         start, receiver = f"Message {brick.n}" if brick.n else "A message", short_name(lane.label)
         if message:
-            start += f", {short_name(message.subject, 80)}" + (
+            start += f", {short_name(message.subject)}" + (
                 f" from {short_name(message.client)}" if message.client else ""
             )
         if brick.state == "lost":

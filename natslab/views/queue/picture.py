@@ -66,7 +66,7 @@ def _controls(state: State) -> list[Action]:
     ]
     literal = [p for p in patterns if "*" not in p and ">" not in p]
     subjects = [s for s in (*literal, *published) if any(matches(p, s) for p in patterns)]
-    name = short_name(group.name, 20) if len(state.groups) > 1 else ""
+    name = short_name(group.name) if len(state.groups) > 1 else ""
     actions = []
     for subject in subjects[-1:]:
         patterns = [p for p in patterns if matches(p, subject)]  # the new member must get these messages
@@ -161,7 +161,7 @@ class _Canvas:
             pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", max_width=self.at.source - 18)
             pen.add(port(f"{pen.key}/port", self.at.source, port_y))
             title = f"{short_name(publisher.client)} published {pluralize(publisher.count, 'message')}"
-            title += f", most recently to {short_name(subject, 80)}."
+            title += f", most recently to {short_name(subject)}."
             if publisher.is_stream:
                 title = f"Consumers deliver the messages of stream {short_name(publisher.client)}."
             record = self.state.ledger.streams.get(publisher.client) if publisher.is_stream else None

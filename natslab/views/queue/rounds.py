@@ -34,10 +34,10 @@ def describe_origin(state: State, group: Group) -> str:
     members: dict[str, list[str]] = {}
     for lane in group.lanes.values():
         if lane.alive:
-            members.setdefault(state.places.get(lane.client, ""), []).append(short_name(lane.label, 12))
+            members.setdefault(state.places.get(lane.client, ""), []).append(short_name(lane.label))
     place = state.publishers[names[0]].place if len(names) == 1 else ""
     if not place or "" in members or set(members) <= {place}:
         return ""
-    lead = f"From {short_name(names[0], 12)} on {short_name(place)}"
+    lead = f"From {short_name(names[0])} on {short_name(place)}"
     targets = join_names(f"{', '.join(labels)} on {short_name(at)}" for at, labels in members.items())
     return first_short(f"{lead}, for {targets}.", f"{lead}.")

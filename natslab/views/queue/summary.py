@@ -76,7 +76,7 @@ def describe(state: State) -> tuple[str, str]:
             return f"No queue group was seen. {state.unobserved.describe()}", REMEDY
         if state.of:
             return (
-                f"No queue group matches {join_names([short_name(name, 30) for name in state.of])} yet.",
+                f"No queue group matches {join_names([short_name(name) for name in state.of])} yet.",
                 "",
             )
         if state.consumers.by_key:
@@ -98,7 +98,7 @@ def describe_simply(state: State) -> tuple[str, str]:
     groups = list(state.groups.values())
     if not groups:
         note = "Its members will appear here when they subscribe, with the messages that each receives."
-        name = f" for {short_name(state.of[0], 30)}" if state.of else ""
+        name = f" for {short_name(state.of[0])}" if state.of else ""
         return (
             describe(state)
             if describe_outage(state) or state.unobserved
@@ -193,7 +193,7 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
         return f"At least {lead.lower()} have existed; the busiest of the recent ones are shown."
     if len(groups) == len(kinds):
         lead = " and ".join(f"a {kind}" for kind in kinds).capitalize()
-    named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
+    named = f"{lead}, {join_names([short_name(g.name) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"{'neither' if len(groups) == 2 else 'none'} has received a message yet."
@@ -251,7 +251,7 @@ def _notes_on_several_groups(state: State, groups: list[Group]) -> Iterator[str]
         if a.account == b.account and is_typo(a.queue, b.queue)
     ]
     if typos:
-        a, b = (short_name(n, 14) for n in typos[0])
+        a, b = (short_name(n) for n in typos[0])
         yield f"{a} and {b} have similar names, but they are separate queue groups."
     elif len(groups) > 1 and state.twice:
         yield "Each group receives every message once and delivers it to one of its members."
@@ -267,7 +267,7 @@ def _notes_on_losses(groups: list[Group], lanes: list[tuple[Group, Lane]]) -> It
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
         names = (
-            f" on the way to {join_names([short_name(lane.label, 12) for _, lane in lossy])}"
+            f" on the way to {join_names([short_name(lane.label) for _, lane in lossy])}"
             if len(lossy) < 5
             else ""
         )
@@ -320,7 +320,7 @@ def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]
         number = format_int(lane.left_after)
         yield f"{short_name(lane.label)} {departure_verb(lane)} after message {number}{after}."
     elif 1 < len(departed) < 5:
-        yield f"{join_names([short_name(lane.label, 12) for _, lane in departed])} left."
+        yield f"{join_names([short_name(lane.label) for _, lane in departed])} left."
 
 
 def _describe_choice(state: State, group: Group) -> str:
@@ -462,7 +462,7 @@ def _describe_member(state: State, lane: Lane) -> str:
 
 def describe_fairness(state: State, group: Group) -> str:
     """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
-    parts = [f"consumer {short_name(group.consumer, 80)}"] if group.consumer else []
+    parts = [f"consumer {short_name(group.consumer)}"] if group.consumer else []
     parts += [f"{format_redelivered(group)} redelivered"] * bool(group.redelivered)
     counts = {
         "more to unknown clients": count_unattributed(state, group),

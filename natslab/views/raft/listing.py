@@ -55,7 +55,7 @@ def draw_servers(state: State) -> tuple[list[Mark], float]:
     marks: list[Mark] = []
     y = 130.0
     for name in sorted(state.servers, key=natural_key)[:9]:
-        text = f"{short_name(name, 40)} is {state.servers[name]}"
+        text = f"{short_name(name)} is {state.servers[name]}"
         marks.append(label(f"srv/{name}", 24, y, text, "t12 ink3", title=f"{text}."))
         y += 22
     return marks, y
@@ -102,13 +102,13 @@ def draw_row(state: State, group: Group, y: float) -> Mark:
             pen.circle(f"{name}", x, y - 4, 4, "fill ink3")
     lag_text = "none" if leader is not None else "-"
     if worst[1]:
-        lag_text = f"{short_name(worst[0], 10)} {format_int(worst[1])} behind"
+        lag_text = f"{short_name(worst[0])} {format_int(worst[1])} behind"
         if text_width(lag_text, "t12") > state.width - 24 - xs["lag"]:
             lag_text = f"{format_int(worst[1])} behind"
     pen.label("lag", xs["lag"], y, lag_text, "t12" if worst[1] else "t12 ink3")
     leadership = f"{leader.name} is the leader in term {leader.term}" if leader else "It has no leader"
-    args = {"meta": ["meta"], "stream": [short_name(group.stream, 40)]}.get(
-        group.type, [short_name(group.stream, 30), short_name(group.consumer, 30)]
+    args = {"meta": ["meta"], "stream": [short_name(group.stream)]}.get(
+        group.type, [short_name(group.stream), short_name(group.consumer)]
     )
     replicas = pluralize(len(group.peers), "replica")
     return pen.group(

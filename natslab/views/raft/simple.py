@@ -92,7 +92,7 @@ def fill_scene(scene: Scene, state: State, group: Group | None) -> None:
 def _fill_empty(scene: Scene, state: State) -> None:
     """Draw the lab's servers without roles, and announce a stream that does not exist yet."""
     if state.of and state.of[0] not in ("meta", *state.streams) and not describe_outage(state):
-        scene.sentence = [(f"The stream {short_name(state.of[0], 30)} does not exist yet.", "")]
+        scene.sentence = [(f"The stream {short_name(state.of[0])} does not exist yet.", "")]
         scene.note = [("Its leader, its followers and their messages will appear here.", "")]
     for name, (x, y) in zip(sorted(state.servers), PLACES.get(len(state.servers), []), strict=False):
         pen = Pen(f"srv/{name}")

@@ -96,7 +96,7 @@ def _describe_commit(group: Group) -> str:
 
 def format_group(group: Group) -> str:
     """Return a group's name for use in a sentence: "the meta group" or its shortened title."""
-    return "the meta group" if group.type == "meta" else short_name(group.title, 30)
+    return "the meta group" if group.type == "meta" else short_name(group.title)
 
 
 def inflect(names: Sequence[object], singular: str, plural: str) -> str:
@@ -375,7 +375,7 @@ def _describe_list(state: State) -> Summary:
         return _describe_missing(state)
     if not groups:
         return _describe_no_groups(state)
-    leaderless = [short_name(g.title, 24) for g in groups if leader_of(state, g) is None]
+    leaderless = [short_name(g.title) for g in groups if leader_of(state, g) is None]
     if leaderless:
         names = (
             join_names(leaderless)
@@ -404,12 +404,12 @@ def _describe_no_groups(state: State) -> Summary:
 
 def _describe_missing(state: State) -> Summary:
     """Return a headline that explains why the group named by `state.of` is missing, and a hint or ""."""
-    name = short_name(state.of[0], 30)
+    name = short_name(state.of[0])
     stream = state.streams.get(state.of[0])
     if state.of[0] == "meta" or describe_outage(state):
         return _describe_no_groups(state)
     if len(state.of) > 1:
-        return f"No RAFT group was found for consumer {short_name(state.of[1], 30)} on {name}.", ""
+        return f"No RAFT group was found for consumer {short_name(state.of[1])} on {name}.", ""
     if stream is None:
         # Suggest the usual three replicas, or fewer if the cluster is smaller.
         replicas = min(3, max((len(group.peers) for group in state.groups.values()), default=1))

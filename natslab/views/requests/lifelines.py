@@ -92,7 +92,7 @@ class Lifelines:
         gap = (right - left) / (n - 1) if n > 1 else 2 * (right - server) - 80
         for i, client in enumerate(responders):
             self.places["responder", client] = round(left + i * gap if n > 1 else right, 2)
-        longest = max((text_width(short_name(client, 40), "t14 w6") for client in responders), default=0.0)
+        longest = max((text_width(short_name(client), "t14 w6") for client in responders), default=0.0)
         stagger = n > 1 and longest > gap - 8
         brackets = self.queue_runs(responders) if self.detail or len(responders) > 1 else []
         base = y + 18 + (16 if stagger and brackets else 0)

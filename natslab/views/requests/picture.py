@@ -42,7 +42,7 @@ def draw(state: State) -> Scene:
 def _controls(state: State) -> list[Action]:
     """Return buttons that send a new request to each of the three most recent subjects."""
     subjects = dict.fromkeys(r.subject for r in reversed(state.requests_by_id.values()))
-    return [Action(command("nats request", s, ""), f"Request {short_name(s, 24)}") for s in [*subjects][:3]]
+    return [Action(command("nats request", s, ""), f"Request {short_name(s)}") for s in [*subjects][:3]]
 
 
 def _wrap(text: str, max_width: float, classes: str) -> list[str]:
@@ -130,7 +130,7 @@ class _Canvas:
             size = 22 + text_width(f"{n} {text} ", "t12") + text_width(name, "mono t11") + 20
             if x > 82 and x + size > self.lines.at.end - 24:
                 x, y = 82.0, y + 22
-            pen, to = Pen(f"old/{outcome}/{subject}"), f" to {short_name(subject, 80)}" if subject else ""
+            pen, to = Pen(f"old/{outcome}/{subject}"), f" to {short_name(subject)}" if subject else ""
             pen.add(*draw_outcome(pen.key, outcome, x + 7.5, y - 4.5))
             pen.label("words", x + 20, y, [(f"{n} {text}  ", "t12 ink2"), (name, "mono t11 ink3")])
             marks.add(
@@ -165,11 +165,11 @@ class _Canvas:
             pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", max_width=REASON_WIDTH)
         for i, line in enumerate(lines):
             pen.label(f"why{i}", 50, y + (22 if narrow else 41) + 17 * i, line, "t12 ink3")
-        title = f"Request from {short_name(r.requester)} to {short_name(r.subject, 80)}: {headline}"
+        title = f"Request from {short_name(r.requester)} to {short_name(r.subject)}: {headline}"
         title += f"; {reason}." if reason else "."
         details = {
             "request": r.n,
-            "inbox": short_name(r.inbox, 80),
+            "inbox": short_name(r.inbox),
             "outcome": r.outcome,
             "answers": r.answers,
         }

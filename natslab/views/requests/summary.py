@@ -35,7 +35,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
         )
     start = "No requests have been observed yet"
     if state.of:
-        return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
+        return f"{start} for {join_names([short_name(o) for o in state.of])}.", ""
     return (f"{start}.", "A request is a message with a reply subject (an inbox) and a timeout.")
 
 
@@ -121,7 +121,7 @@ def timed_headline(state: State) -> str:
 def _describe_newest(state: State) -> str:
     """Return a sentence on how the newest request ended, or all of them if they are alike."""
     newest = state.requests[-1]
-    subject, outcome = short_name(newest.subject, 24), state.name_outcome(newest.outcome)
+    subject, outcome = short_name(newest.subject), state.name_outcome(newest.outcome)
     alike = sum((r.subject, r.outcome) == (newest.subject, newest.outcome) for r in state.requests)
     lead = f"The {'latest ' * (state.total > 1)}request to {subject}"
     if newest.outcome == "abandoned" or outcome == OUTCOMES["waiting"]:
@@ -146,7 +146,7 @@ def _note(state: State) -> str:
     gathered = [r for r in requests if r.answers > 1]
     discarded = sum(r.discarded for r in requests if r.answers)
     if refused:
-        subject = short_name(refused[-1].subject, 24)
+        subject = short_name(refused[-1].subject)
         return (
             f"No responders is not a timeout: the server knows immediately that {subject} has no subscribers."
         )
@@ -160,7 +160,7 @@ def _note(state: State) -> str:
         return "A request that timed out may still be processed."
     if captured := [r for r in requests if r.captured_by and r.outcome == "answered"]:
         last = captured[-1]
-        start = f"Stream {short_name(last.captured_by, 20)} listens on {short_name(last.subject, 24)}"
+        start = f"Stream {short_name(last.captured_by)} listens on {short_name(last.subject)}"
         if last.is_answered_by_server:
             return f"{start}, and its PubAck was the first reply."
         return f"{start}, so its PubAck can be the first reply."
@@ -186,7 +186,7 @@ def _describe_path(state: State, last: Request) -> str:
     concurrent = [r for r in state.requests if r.requester == last.requester and r.ended > last.t]
     if len({r.inbox for r in concurrent}) == len(concurrent) > 1:
         return "Each request has its own inbox subject, so it gets the right reply in any order."
-    requester, responder = short_name(last.requester, 14), short_name(last.by, 14)
+    requester, responder = short_name(last.requester), short_name(last.by)
     via = "server" if len(state.servers) < 2 else "NATS"
     return (
         f"Request: {requester} → {via} → {responder}. Reply, to its inbox: {responder} → {via} → {requester}."
@@ -247,9 +247,9 @@ def _format_ignored(late: int, discarded: int) -> str:
 def describe_outcome(r: Request) -> tuple[str, str]:
     """Return a request's outcome and its explanation, e.g. ("reply in 1.2 ms", "from w1")."""
     took = format_latency(latency_of(r))
-    by = short_name(r.by, 14)
+    by = short_name(r.by)
     if r.is_answered_by_server and r.captured_by:
-        by = f"stream {short_name(r.captured_by, 14)}"
+        by = f"stream {short_name(r.captured_by)}"
     elif r.is_answered_by_server and not r.legs:
         by = "the server itself"
     if r.outcome == "answered" and r.answers > 1:
@@ -268,14 +268,14 @@ def describe_outcome(r: Request) -> tuple[str, str]:
     if r.outcome == "no responders":
         return f"failed in {took}", "no responders"
     receivers = [leg.client for leg in r.legs.values()]
-    receiver = short_name(receivers[0], 14) if len(receivers) == 1 else f"{len(receivers)} responders"
+    receiver = short_name(receivers[0]) if len(receivers) == 1 else f"{len(receivers)} responders"
     if r.outcome == "timeout":
         headline = f"timed out after {took}"
         if r.answers:
             return headline, f"with {pluralize(r.answers, 'reply', 'replies')} received"
         if r.late:
             late = next(
-                (short_name(x.by, 14) for x, f in zip(r.replies, r.fates, strict=True) if f == "late"), ""
+                (short_name(x.by) for x, f in zip(r.replies, r.fates, strict=True) if f == "late"), ""
             )
             return (
                 headline,
@@ -286,7 +286,7 @@ def describe_outcome(r: Request) -> tuple[str, str]:
         return headline, f"{receiver} received it and may have processed it"
     if r.outcome == "abandoned":
         how = "cancelled it" if r.is_cancelled else "closed its connection"
-        return "abandoned", f"{short_name(r.requester, 14)} {how}"
+        return "abandoned", f"{short_name(r.requester)} {how}"
     return "waiting" if r.deadline else "no reply so far", f"{receiver} received it" if receivers else ""
 
 

@@ -27,10 +27,10 @@ def build_chart(state: State) -> Chart:
         sections.append(Section(heading, senders, 3 if state.messages else 6))
     top = max(rows, key=lambda row: (row.rate, row.total), default=None)
     if top is None:
-        about = f" to {short_name(join_names(state.of), 40)}" if state.of else ""
+        about = f" to {short_name(join_names(state.of))}" if state.of else ""
         sentence = f"The servers report no subscriptions{about}."
     elif top.rate or (top.total and not traffic.window):
-        sentence = f"{title}; the busiest is {short_name(top.name, 36)}."
+        sentence = f"{title}; the busiest is {short_name(top.name)}."
     else:
         sentence = f"{title}; none received a message{' between the last two reports' if top.total else ''}."
     line = command(

@@ -430,9 +430,6 @@ def _finish(state: State, message: Message) -> None:
     If it matches the filters, also append it to `state.messages`, which keeps the newest MAX_MESSAGES, and
     prune closed subscriptions.
     """
-    publisher = state.publishers.get(message.publisher)
-    if publisher is not None:
-        publisher.mapped = bool(message.mapped_to) or message.lost
     _count_branch(state, message)
     if not state.wants_from(message.publisher, message.published_as, message.subject):
         return

@@ -1,4 +1,4 @@
-"""Name the latest visible change of the routing view, and describe it for the simple level."""
+"""Name the latest visible change of the routing view, and write the text above its picture."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from natslab._util.secret_detection import is_secret
 from natslab._util.text import format_int, format_size, join_names, pluralize
-from natslab.drawing.text import NOTE, first_short, fit, join_note, sanitize_text, short_name
+from natslab.drawing.text import NOTE, first_short, join_note, sanitize_text, short_name
 from natslab.tape.observations import Observation, Significance
 from natslab.tape.observations.observation import quote
 from natslab.tape.subject import matches, tokens
@@ -21,6 +21,7 @@ from natslab.views.routing.verdicts import Run, Shown
 DESCRIBES_STATE = False
 
 MAX_SINGLE = 4  # messages in quick succession that are steps of their own
+MAX_SUBJECT = 28  # characters of a subject that a headline repeats
 
 
 def step(state: State) -> str:
@@ -36,7 +37,7 @@ def step(state: State) -> str:
     messages = [*state.messages, *arriving][-MAX_SINGLE - 1 :]
     last = messages[-1] if messages else None
     if state.arrival.n > max(state.burst.n, last.n if last else 0):
-        return f"{short_name(state.arrival.subject, 24)} arrives"
+        return f"{short_name(state.arrival.subject)} arrives"
     if state.burst.count and (last is None or state.burst.n > last.n):
         if state.burst.readers:
             return "consumers deliver"
@@ -55,8 +56,8 @@ def step(state: State) -> str:
         if arriving and len(recent) + coming <= MAX_SINGLE:
             return ""  # the caption is still about the previous message
         if repeats > 1 and max(repeats, len(recent)) + coming <= MAX_SINGLE:
-            return f"publish {short_name(last.published_as, 24)} ({repeats})"
-    return f"publish {short_name(subjects.pop(), 24)}" if len(subjects) == 1 else "more messages"
+            return f"publish {short_name(last.published_as)} ({repeats})"
+    return f"publish {short_name(subjects.pop())}" if len(subjects) == 1 else "more messages"
 
 
 def _find_last_publish(state: State) -> int:
@@ -71,10 +72,11 @@ def _find_changed(state: State) -> Subscription | None:
 
 
 def narrate(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
-    """Return the simple level's headline, which describes the latest change, and its note."""
+    """Return the picture's headline, which describes the latest change, and its note."""
     sentence, note = _describe_shown(state, shown)
+    sentence = _omit_drawn(sentence)
     sub = _find_changed(state)
-    if sub is None or state.selection == shown.key:
+    if sub is None or state.selection == shown.key or state.is_attached or shown.differs:
         return sentence, note
     change, details = _describe_change(state, sub)
     if shown.subject and state.mode == "live" and not sub.open:  # a script's cleanup is not its result
@@ -92,6 +94,16 @@ def narrate(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     return change, [("Earlier: ", ""), *sentence] if state.mode == "live" else []
 
 
+def _omit_drawn(sentence: list[Run]) -> list[Run]:
+    """Return a headline without what its picture shows: the receivers' names, and a long subject."""
+    runs = [run for run in sentence if run[1] != "names"]
+    for i, (text, classes) in enumerate(runs):
+        if classes == "mono" and len(text) > MAX_SUBJECT:
+            is_destination = i and runs[i - 1][0].endswith(" to ")
+            runs[i] = "this subject" if is_destination else "the message" if i else "The message", ""
+    return runs
+
+
 def _describe_change(state: State, latest: Subscription) -> tuple[list[Run], list[Run]]:
     """Return a headline on the subscriptions that began or ended like `latest`, and perhaps a note."""
     since, clients = _find_last_publish(state), dict[tuple[str, str], list[str]]()
@@ -99,7 +111,7 @@ def _describe_change(state: State, latest: Subscription) -> tuple[list[Run], lis
         is_alike = sub.open == latest.open and max(sub.spans[-1]) > since
         if sub is latest or (is_alike and not state.hides(sub.subject) and state.concerns(sub.subject)):
             place = state.places.get(sub.client, "") if len(state.servers) > 1 else ""
-            name = short_name(sub.client, 24) + f" on {short_name(place)}" * bool(place)
+            name = short_name(sub.client) + f" on {short_name(place)}" * bool(place)
             clients.setdefault((sub.subject, sub.queue), []).append(name)
     verb, to = ("subscribed", "to") if latest.open else ("unsubscribed", "from")
     if not latest.open and (latest.limit < 0 or latest.client not in state.accounts):
@@ -107,7 +119,7 @@ def _describe_change(state: State, latest: Subscription) -> tuple[list[Run], lis
     groups = [
         (
             _list_names(names, 4, "clients"),
-            short_name(subject, 40),
+            short_name(subject),
             queue and f" in queue group {short_name(queue)}",
         )
         for (subject, queue), names in clients.items()
@@ -117,21 +129,24 @@ def _describe_change(state: State, latest: Subscription) -> tuple[list[Run], lis
     count = pluralize(sum(map(len, clients.values())), "subscription")
     brief = f"{count} {'began' if latest.open else 'ended'}."
     if (text := first_short("; ".join(parts) + ".", brief)) == brief:
-        return [(brief, "")], [(short_name("; ".join(f"{w}: {s}{q}" for w, s, q in groups), NOTE), "")]
+        listing = "; ".join(f"{w}: {s}{q}" for w, s, q in groups)
+        return [(brief, "")], [(listing, "")] * (len(listing) <= NOTE)
     if others:
         return [(text, "")], []
-    return [(f"{who} {verb} {to} ", ""), (fit(subject, 330, "t15 mono"), "mono"), (f"{queue}.", "")], []
+    return [(f"{who} {verb} {to} ", ""), (subject, "mono"), (f"{queue}.", "")], []
 
 
 def _list_names(names: list[str], limit: int, noun: str) -> str:
     """Return at most `limit` different names as a list in prose, or else "several" and the plural `noun`."""
     names = list(dict.fromkeys(names))
-    return f"several {noun}" if names[limit:] else join_names(short_name(name, 32) for name in names)
+    return f"several {noun}" if names[limit:] else join_names(short_name(name) for name in names)
 
 
 def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     """Return the headline and the note for the shown message, or for its series or burst."""
     sentence, note, message = build_headline(state, shown), build_note(state, shown), shown.message
+    if state.is_attached or shown.differs:
+        return sentence, note
     if shown.burst is not None and shown.burst.count > 1 and not describe_untraced(state, shown, shown.burst):
         sentence[-1] = (
             f" reached {shown.reach.format()} of {shown.subscriptions}.",
@@ -154,7 +169,7 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
         if message.mapping:
             pieces.append(_describe_mapping(state, message))
         elif series.undelivered and series.subjects[1:]:
-            pieces.insert(0, f"A message to {short_name(series.undelivered_subject, 40)} reached nobody.")
+            pieces.insert(0, f"A message to {short_name(series.undelivered_subject)} reached nobody.")
         elif miss:
             pieces.insert(0, sanitize_text(miss.brief))
         else:
@@ -175,9 +190,7 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
         fitting = [text for text in publishes if len(text) + len(join_note(pieces)) < NOTE]
         pieces = [*fitting[:1], *pieces]
     if is_latest and state.mode == "live" and series.undelivered and shown.reached:
-        pieces.insert(
-            0, f"An earlier message to {short_name(series.undelivered_subject, 40)} reached nobody."
-        )
+        pieces.insert(0, f"An earlier message to {short_name(series.undelivered_subject)} reached nobody.")
     text = join_note(pieces)
     return sentence, note if text == remark else [(text, "")]
 
@@ -217,7 +230,7 @@ def _explain_verdicts(state: State, shown: Shown) -> Iterator[str]:
     for v in sorted(verdicts, key=lambda v: -v.fail):
         # A pattern with another first token is no near miss.
         if v.sub.client not in receivers and (v.fail > 0 or (v.fail == 0 and len(verdicts) < 3)):
-            name, pattern = short_name(v.sub.client), short_name(v.sub.subject, 32)
+            name, pattern = short_name(v.sub.client), short_name(v.sub.subject)
             yield f"{name} missed it: {pattern} {short_name(v.reason, 40)}."
 
 
@@ -238,7 +251,7 @@ def _describe_mapping(state: State, message: Message) -> str:
     if rule is not None and rule.weighted:
         drops = any(branch.seen and not branch.to for branch in rule.branches)
         return f"The mapping {'routed or dropped' if drops else 'routed'} each at random, by its weights."
-    return f"The server mapped {short_name(message.published_as, 32)} to {short_name(message.subject, 32)}."
+    return f"The server mapped {short_name(message.published_as)} to {short_name(message.subject)}."
 
 
 def _describe_series(series: Series) -> str:
@@ -247,8 +260,10 @@ def _describe_series(series: Series) -> str:
     lost = [f"{format_int(series.undelivered)} reached nobody"] * bool(series.undelivered)
     shares = format_shares(sorted(series.shares.items()), "subscribers")
     total = [f"{format_int(series.count - series.undelivered)} arrived"]
-    if lost and len(series.shares) > 2:  # a range of shares would run into the number of losses
+    if len(series.shares) > 2 and lost:
         shares = total
+    elif len(series.shares) > 2 and len(set(series.shares.values())) > 1:  # the cards have their counts
+        return f"The last {format_int(series.count)} messages went to {len(series.shares)} subscribers."
     return first_short(*(f"{lead} {join_names(parts)}." for parts in (shares + lost, total + lost) if parts))
 
 

@@ -60,8 +60,7 @@ class Rule:
     def summary(self) -> str:
         """A sentence with each destination's count, e.g. "Of 10 traced messages: 8 to a and 2 dropped." """
         parts = [
-            f"{format_int(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'dropped'}"
-            for b in self.branches
+            f"{format_int(b.seen)} {f'to {short_name(b.to)}' if b.to else 'dropped'}" for b in self.branches
         ]
         return f"Of {pluralize(self.total, 'traced message')}: {join_names(parts)}."
 

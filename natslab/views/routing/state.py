@@ -16,6 +16,7 @@ from natslab.views._accounts import find_arrivals, reaches, stream_account
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState, qualify_name
 from natslab.views._counts import Count
+from natslab.views._families import widen_pattern
 from natslab.views._traffic.state import Traffic
 from natslab.views._unobserved import Unobserved
 
@@ -172,7 +173,6 @@ class Publisher(msgspec.Struct, omit_defaults=True):
 
     count: int = 0
     subject: str = ""
-    mapped: bool = False  # a mapping changed its last message
 
 
 class Stream(msgspec.Struct, omit_defaults=True):
@@ -239,7 +239,7 @@ class Burst(msgspec.Struct, omit_defaults=True):
         if len(self.publishers) < MAX_CLIENTS:
             self.publishers[client] = True
         if subject not in self.subjects:
-            self.subject = _generalise(self.subject or subject, subject)
+            self.subject = widen_pattern(self.subject or subject, subject)
             if len(self.subjects) < MAX_SUBJECTS:
                 self.subjects[subject] = True
             else:
@@ -254,15 +254,6 @@ class Burst(msgspec.Struct, omit_defaults=True):
         if self.has_more_subjects:
             return overlaps(pattern, self.subject)
         return any(matches(pattern, each) and not has_empty_token(each) for each in self.subjects)
-
-
-def _generalise(pattern: str, subject: str) -> str:
-    """Return the narrowest pattern that matches both a subject and all that `pattern` does."""
-    old, new = tokens(pattern), tokens(subject)
-    merged = [a if a == b else "*" for a, b in zip(old, new, strict=False)]
-    if len(old) != len(new) or old[-1] == ">":
-        merged[-1] = ">"
-    return ".".join(merged)
 
 
 class Arrival(msgspec.Struct, omit_defaults=True):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
-from natslab.drawing.text import fit, sanitize_text, short_name, text_width
+from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.tape.observations.misses import Miss
 from natslab.tape.subject import example
 from natslab.views._accounts import stream_account
@@ -14,7 +14,7 @@ from natslab.views._counts import Count
 from natslab.views._unobserved import REMEDY
 from natslab.views.routing.counters import build_chart
 from natslab.views.routing.misses import explain_miss
-from natslab.views.routing.plan import build_plan
+from natslab.views.routing.receivers import list_receivers, map_keys
 from natslab.views.routing.rules import shown_rules
 from natslab.views.routing.state import GAP, LINKS, Burst, Message, State, sub_sort_key
 from natslab.views.routing.verdicts import Run, Shown, Verdict, select_shown
@@ -31,19 +31,20 @@ def _receiver_names(shown: Shown) -> list[str]:
     for v in sorted((v for v in got if v.sub.queue), key=lambda v: (v.sub.queue, v.sub.client)):
         queue, name = v.sub.queue, v.sub.client
         phrases.append(f"{name} (queue {queue})")
-    return [sanitize_text(n) if len(n) <= 40 else fit(n, 300, "t16") for n in phrases]
+    return [short_name(phrase) for phrase in phrases]
 
 
 def build_headline(state: State, shown: Shown) -> list[Run]:
-    """Return the headline as text runs that fit one line: what happened to the shown message or burst.
+    """Return the headline as text runs: what happened to the shown message or burst.
 
-    If neither is shown, it says that there is no server, subscription or publish yet.
+    If neither is shown, it says that there is no server, subscription or publish yet. A list of receivers,
+    which a picture makes redundant, is a run with the class "names".
     """
     if not state.servers and not state.subs and not state.published:
         return [("There are no servers yet.", "")]
     if shown.message is None and shown.burst is None:
         n = len(shown.verdicts)
-        about = f" to {fit(join_names(list(state.of)), 240, 't16')}" if state.of else ""
+        about = f" to {short_name(join_names(list(state.of)))}" if state.of else ""
         if (
             state.unobserved
             and not about
@@ -59,9 +60,7 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
             return [(_describe_silence(state, about) + ".", "")]
         hidden = [s for s in state.subs.values() if s.open and s.subject.startswith(("$JS.EVENT.", "$SYS."))]
         if hidden and not (n or about):
-            return [
-                (f"This view leaves out system subjects, such as {short_name(hidden[0].subject, 40)}.", "")
-            ]
+            return [(f"This view leaves out system subjects, such as {short_name(hidden[0].subject)}.", "")]
         if not n:
             kind = "matching subscriptions" if about else "subscriptions"
             return [
@@ -92,17 +91,17 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
         if outcome := describe_untraced(state, shown, burst):
             return outcome
         if burst.count == 1:
-            return _describe_reach(state, shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
+            return _describe_reach(state, shown, (short_name(shown.subject), "mono"), "reached")
         runs = [(f"{_format_amount(burst)} to ", "")]
         if burst.has_several_subjects:
             runs.append((_format_subjects(burst), ""))
         else:
-            runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
+            runs.append((short_name(shown.subject), "mono"))
         return [*runs, (" were counted but not drawn individually.", "")]
     message = shown.message
     assert message is not None
     routed = message.outcome not in ("refused", "lost")
-    subject = (fit(shown.subject if routed else message.published_as, 330, "t15 mono"), "mono")
+    subject = (short_name(shown.subject if routed else message.published_as), "mono")
     if message.outcome == "refused":
         return [("The server rejected ", ""), subject, (".", "")]
     if message.outcome == "lost":
@@ -138,7 +137,7 @@ def _describe_silence(state: State, about: str) -> str:
 
 def _list_streams(names: list[str]) -> str:
     """Return the name of one or two streams, or else "several streams"."""
-    return "several streams" if names[2:] else join_names([short_name(name, 20) for name in names])
+    return "several streams" if names[2:] else join_names([short_name(name) for name in names])
 
 
 def _find_capturing(state: State) -> list[str]:
@@ -150,7 +149,7 @@ def _find_capturing(state: State) -> list[str]:
 def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
     """Return the headline for a burst that went to a stream, or whose outcome is open; else []."""
     is_one = burst.count == 1
-    subject = fit(shown.subject, 240, "t15 mono"), "mono"
+    subject = short_name(shown.subject), "mono"
     lead = [] if is_one else [(f"{_format_amount(burst)} to ", "")]
     lead.append(("several subjects", "") if burst.has_several_subjects else subject)
     was = "was" if is_one else "were"
@@ -160,9 +159,7 @@ def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
         verb = f"{was} stored in" if sum(burst.stored.values()) >= burst.count else "went to"
         stored = f" {verb} {_list_streams(list(burst.stored))}"
         if len(burst.stored) == 2 and min(burst.stored.values()) < burst.count:
-            shares = [
-                f"{short_name(name, 20)} ({burst.count_stored(name).format()})" for name in burst.stored
-            ]
+            shares = [f"{short_name(name)} ({burst.count_stored(name).format()})" for name in burst.stored]
             stored = f" {verb} {join_names(shares)}"
         names = join_names(sorted({short_name(v.sub.client) for v in shown.verdicts if v.has_received}))
         joint = " and reached" if is_one else ", with deliveries to"
@@ -179,7 +176,7 @@ def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
         return []
     room = 846 - sum(text_width(text, "t15 mono" if mono else "t16") for text, mono in lead)
     ending = next((text for text in endings if text_width(text, "t16") <= room), endings[-1])
-    return [*lead, (fit(ending, room, "t16"), "")]
+    return [*lead, (ending, "")]
 
 
 def _describe_consumers(state: State, shown: Shown, burst: Burst) -> list[str]:
@@ -234,14 +231,13 @@ def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list
                 (f" {'would' if verb.startswith('would') else 'did'} not reach the only subscription.", ""),
             ]
         return [subject, (f" {verb} none of {shown.subscriptions}.", "")]
-    head = f" {verb} {shown.reach.format()} of {shown.subscriptions}: "
-    available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
+    head = f" {verb} {shown.reach.format()} of {shown.subscriptions}"
+    available = 846 - text_width(*subject[:1], "t15 mono") - text_width(f"{head}: ", "t16")
     names = _receiver_names(shown)
     kept = min(len(names), 60)  # no more fit in a line
     while kept > 1 and text_width(_abridge(names, kept), "t16") > available:
         kept -= 1
-    tail = _abridge(names, kept)
-    return [subject, (f"{head}{fit(tail, available, 't16')}.", "")]
+    return [subject, (head, ""), (f": {_abridge(names, kept)}" * bool(names), "names"), (".", "")]
 
 
 def _abridge(names: list[str], kept: int) -> str:
@@ -313,12 +309,9 @@ def build_note(state: State, shown: Shown) -> list[Run]:
     for piece in pieces:
         run = ([(" ", "")] if runs else []) + piece
         need = sum(text_width(t, "t12 mono" if "mono" in c else "t13") for t, c in run)
-        if need <= available:
+        if need <= available or not runs:
             runs += run
             available -= need
-        elif not runs:
-            runs = [(fit("".join(t for t, _ in piece), available, "t13"), "")]
-            available = 0
     return runs
 
 
@@ -326,7 +319,7 @@ def describe_arrival(state: State) -> list[str]:
     """Return sentences on where the messages of `state.arrival` came from, and on what cannot be known."""
     streams = state.find_republishers(state.arrival.account, state.arrival.subject)
     if streams:
-        names = " or ".join(short_name(name, 24) for name in streams[:3])
+        names = " or ".join(short_name(name) for name in streams[:3])
         return [f"Stream {names} republishes on this subject.", "Republished messages are not traced."]
     kind = "an MQTT or external client" if state.mqtt else "an external client or the server"
     return [f"No client in this lab reported publishing it; it may be from {kind}.", "It was not traced."]
@@ -399,7 +392,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
     if route:
         pieces.append([(route, "")])
     if message.mapped_to:
-        piece = [("It was published as ", ""), (fit(message.published_as, 240, "t12 mono"), "mono")]
+        piece = [("It was published as ", ""), (short_name(message.published_as), "mono")]
         pieces.append([*piece, (f" and mapped by the server{'; ' + copy if copy else ''}.", "")])
         pieces += causes
     pieces += shares
@@ -441,8 +434,8 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
     if len(state.servers) < 2 or not message.hops:
         return ""
     first = message.hops[0].place
-    start = f"It entered at {short_name(first, 24)}"
-    missed = join_names([short_name(name, 24) for name in shown.missed[:3]]) if shown.missed else ""
+    start = f"It entered at {short_name(first)}"
+    missed = join_names([short_name(name) for name in shown.missed[:3]]) if shown.missed else ""
     end = f"; {missed} did not receive it." if missed else "."
     onward = [h for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error]
     if not onward:
@@ -459,10 +452,10 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
         legs = []
         for via in dict.fromkeys(h.via for h in onward if h.place == place):
             targets = sorted((h.client for h in onward if h.place == place and h.via == via), key=natural_key)
-            names = [short_name(name, 24) for name in targets]
+            names = [short_name(name) for name in targets]
             extra = [f"{len(names) - 4} more"] if len(names) > 4 else []
             legs.append(f"via {via} to {join_names([*names[:4], *extra])}")
-        begin = " and was forwarded " if place == first else f"; from {short_name(place, 24)} "
+        begin = " and was forwarded " if place == first else f"; from {short_name(place)} "
         parts.append(f"{begin}{join_names(legs)}")
     sentence = f"{start}{''.join(parts)}{end}"
     if text_width(sentence, "t13") > 852:
@@ -491,7 +484,7 @@ def table(state: State) -> Table:
     if state.is_attached and not state.messages:
         return build_chart(state).table()
     shown = select_shown(state)
-    plan = build_plan(state, shown)
+    mark_keys = map_keys(list_receivers(state, shown))
     has_message = bool(shown.message or shown.burst)
     rows, keys = [], []
     ordered = sorted(shown.verdicts, key=lambda v: sub_sort_key(v.sub))
@@ -506,7 +499,7 @@ def table(state: State) -> Table:
                 v.reason,
             ]
         )
-        keys.append(plan.keys[v.sub.key])
+        keys.append(mark_keys[v.sub.key])
     rest = ordered[MAX_TABLE_ROWS:]
     if rest:
         count = Count(sum(v.has_received for v in rest), not any(v.unknown for v in rest))
@@ -521,7 +514,7 @@ def table(state: State) -> Table:
                 "",
             ]
         )
-        keys.append(plan.keys[rest[0].sub.key])
+        keys.append(mark_keys[rest[0].sub.key])
     note = "".join(t for t, _ in build_note(state, shown))
     existing = Count(shown.existing_count, not shown.is_partial).format()
     reached = f"{shown.reach.format()} of {existing}" if rows else ""

@@ -38,7 +38,7 @@ class Verdict:
     hop: Hop | None = None  # its delivery in the trace
     fail: int = -1  # index of the pattern token that did not match; -1 if none
     why: list[Run] = field(default_factory=list)  # why it was not reached; classes "" or "mono"
-    short: list[Run] = field(default_factory=list)
+    excess: int = 0  # if the lengths alone differ, by how many tokens the subject is longer
     note: str = ""  # "chosen, 1 of 3"
     differs: bool = False
     missed: str = ""  # its server, if the message never got there
@@ -234,7 +234,7 @@ def _select_core(state: State) -> Shown:
         # One message goes to one member of a queue group.
         if may_match and not (burst.count == 1 and state.queue_of(v.sub) in served):
             v.unknown, v.note = True, "external client"
-            v.why, v.short, v.fail = [], [], -1
+            v.why, v.excess, v.fail = [], 0, -1
     return shown
 
 
@@ -316,10 +316,10 @@ def _got_burst(state: State, burst: Burst, sub: Subscription) -> bool:
 def _mark_other_account(v: Verdict, account: str) -> None:
     """Mark a verdict as unmatched because its subscription is in `account`, which the message missed.
 
-    Also set its `account`, `why` and `short`.
+    Also set its `account` and `why`.
     """
     v.matched, v.account = False, account
-    v.why, v.short = [("in another account", "")], [("other account", "")]
+    v.why = [("in another account", "")]
 
 
 def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
@@ -484,9 +484,9 @@ class _Trace:
 
 
 def _explain_mismatch(v: Verdict, subject: str) -> None:
-    """Set a verdict's `fail`, `why` and `short` to the token at which its pattern and `subject` differ."""
+    """Set a verdict's `fail`, `excess` and `why` from the token at which its pattern and `subject` differ."""
     if has_empty_token(subject):
-        v.why, v.short = [("the subject has an empty token", "")], [("invalid", "")]
+        v.why = [("the subject has an empty token", "")]
         return
     pattern, given = tokens(v.sub.subject), tokens(subject)
     for i, token in enumerate(pattern):
@@ -496,13 +496,12 @@ def _explain_mismatch(v: Verdict, subject: str) -> None:
                 v.why = [("needs a token after ", ""), (given[-1], "mono")]
             else:
                 v.why = [(f"needs {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
-            v.short = [("too short", "")]
+            v.excess = len(given) - len(pattern)
             return
         if token not in ("*", ">", given[i]):
             v.fail = i
             v.why = [("needs ", ""), (token, "mono"), (", got ", ""), (given[i], "mono")]
-            v.short = [("needs ", ""), (token, "mono")]
             return
     v.fail = len(pattern) - 1
     v.why = [(f"needs {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
-    v.short = [("too long", "")]
+    v.excess = len(given) - len(pattern)

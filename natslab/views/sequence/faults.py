@@ -88,11 +88,11 @@ def format_seconds(seconds: float) -> str:
 
 def describe_fault(fault: Note) -> tuple[str, str]:
     """Return a sentence about a fault, and the note for its lane ("" if its arrow says everything)."""
-    count, kind, subject = fault.count, fault.kind, short_name(fault.subject, 80)
+    count, kind, subject = fault.count, fault.kind, short_name(fault.subject)
     template = _FRAMES.get(kind, kind)
     frame = template.format(subject) if subject or "{}" not in template else kind
     numbered = f"{_ORDINALS[count - 1]} {frame}" if 0 < count <= len(_ORDINALS) else f"{frame} (no. {count})"
-    client, action = short_name(fault.client, 44), fault.action
+    client, action = short_name(fault.client), fault.action
     its = f"{'the' if '#' in client else 'its'} {numbered}"  # points are counted across copies
     who = client if action in SERVER_ACTIONS else "it"
     moments = {
@@ -105,8 +105,8 @@ def describe_fault(fault: Note) -> tuple[str, str]:
         "its": its,
         "when": moments.get(kind, f"just as {who} sent {its}"),
         "time": format_seconds(fault.seconds),
-        "server": short_name(fault.server, 70),
-        "consumer": short_name(fault.consumer, 44),
+        "server": short_name(fault.server),
+        "consumer": short_name(fault.consumer),
     }
     key = "disconnect" if (action, kind) == ("drop", "delivery") else action
     sentence, note = _TEXTS.get(key, ("A fault struck {client}.", "fault"))

@@ -123,7 +123,7 @@ def add_notes(state: State) -> tuple[list[Step], list[int]]:
     for each in state.observed.observations:
         template = _NOTES.get(each.kind, "") if each.significance and each.n not in notes else ""
         if template and (each.consumer or "consumer" not in template) and each.first == each.n:
-            subject, consumer = short_name("".join(each.subjects), 48), short_name(each.consumer, 24)
+            subject, consumer = short_name("".join(each.subjects)), short_name(each.consumer)
             tone: Tone = "dead" if each.significance >= Significance.FAULT else "ink3"
             label, client = (
                 template.format(subject=subject, consumer=consumer, detail=each.detail),

@@ -101,7 +101,7 @@ def _draw_lanes(state: State, lanes: _Lanes, placed: list[tuple[Row, float]], bo
         pen.rect("box", x - lanes.box / 2, HEAD, lanes.box, 28, paint, 5)
         font = "t13 w6" if text_width(name, "t13 w6") <= lanes.box - 8 else "t11 w6"
         pen.label("name", x, HEAD + 18.5, fit(name, lanes.box - 8, font, 2), f"{font} middle")
-        marks.append(pen.group(short_name(name, 60) + ("." if client else ", the server.")))
+        marks.append(pen.group(short_name(name) + ("." if client else ", the server.")))
     return marks
 
 
@@ -138,7 +138,7 @@ def _draw_row(row: Row, top: float, lanes: _Lanes) -> Mark:
     else:
         _draw_arrow(pen, step, lanes, missing=row.difference == "missing")
         _draw_label(pen, row, step, lanes)
-    title = f"{short_name(step.client, 60) or 'Server'}: {format_step(step, row.ids)}."
+    title = f"{short_name(step.client) or 'Server'}: {format_step(step, row.ids)}."
     return pen.group(title, y=top, at=0 if row.difference == "missing" else step.n)
 
 

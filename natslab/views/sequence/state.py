@@ -188,7 +188,7 @@ def _remember(table: dict[str, str], key: str, value: str) -> None:
 
 def short_subject(subject: str) -> str:
     """Return a subject for a label."""
-    return short_name(subject, 48)
+    return short_name(subject)
 
 
 def _make_steps(state: State, event: events.Event) -> list[Step]:

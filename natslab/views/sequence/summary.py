@@ -36,7 +36,7 @@ def describe(state: State) -> tuple[str, str]:
     step = next((step for step in reversed(recent) if step.fault), state.steps[-1])
     if step.direction == "note":
         sentence = (
-            f"{short_name(step.client, 44)} was {step.label}." if step.fault else f"Latest: {_quote(step)}."
+            f"{short_name(step.client)} was {step.label}." if step.fault else f"Latest: {_quote(step)}."
         )
     else:
         sentence = f"Latest: {_quote(step)}."
@@ -45,7 +45,7 @@ def describe(state: State) -> tuple[str, str]:
 
 def _quote(step: Step, ids: tuple[str, ...] = ()) -> str:
     """Return a step with its client, for a sentence, in which the `ids` stay whole."""
-    text, client = format_step(step, ids, 60), short_name(step.client, 44)
+    text, client = format_step(step, ids, 60), short_name(step.client)
     if step.direction == "note":
         return f"{client} {text}".strip()
     return f"{text} ({'from' if step.direction == 'sent' else 'to'} {client})"
@@ -53,7 +53,7 @@ def _quote(step: Step, ids: tuple[str, ...] = ()) -> str:
 
 def _describe_comparison(state: State) -> str:
     """Return a sentence on the first difference from the other run; "" if there is no other run."""
-    other = short_name(state.other_name, 40)
+    other = short_name(state.other_name)
     if not other:
         return ""
     if state.forgotten:
@@ -76,16 +76,16 @@ def _describe_comparison(state: State) -> str:
 
 def _list_names(story: Story) -> str:
     """Return the IDs that a story is about, for a sentence."""
-    return " and ".join(short_name(name.word, 80) for name in story.names)
+    return " and ".join(short_name(name.word) for name in story.names)
 
 
 def step(state: State) -> str:
     """Return the latest fault, or else what a client last sent; deliveries and replies continue a step."""
     for latest in reversed(state.steps[-20:]):
         if latest.fault and latest.direction == "note":
-            return short_name(f"{latest.client} {latest.label}".strip(), 32)
+            return short_name(f"{latest.client} {latest.label}".strip())
         if latest.fault or (latest.direction == "sent" and latest.label != "reply"):
-            return short_name(latest.label, 32)
+            return short_name(latest.label)
     return "messages arrive" if state.steps else ""
 
 

@@ -122,8 +122,7 @@ def _warn_queue_groups(hull: ServicePanel) -> Iterator[str]:
         ]
         if len({instance.endpoints[subject].queue for instance in serving} - {""}) > 1:
             yield (
-                f"{short_name(subject, 30)} has several queue groups, and each of them receives every "
-                "request."
+                f"{short_name(subject)} has several queue groups, and each of them receives every request."
             )
 
 

@@ -68,7 +68,7 @@ class Row:
                 self.is_selected(slot.seq),
             ),
             title=self.describe_slot(slot, remaining if due else -1),
-            state={"seq": slot.seq, "subject": short_name(slot.subject, 80), "state": "kept"},
+            state={"seq": slot.seq, "subject": short_name(slot.subject), "state": "kept"},
             light=self.linked_keys(slot.seq),
             message=f"{stream.name} {slot.seq}",
             life=[(slot.t, due or max(slot.t, self.state.now), "stored", "kept")],
@@ -80,12 +80,12 @@ class Row:
         sender = f" from {short_name(slot.client)}" if slot.client else ""
         size = pluralize(slot.size, "byte")
         text = f": “{slot.text}”" if slot.text not in ("", size) else ""
-        parts = [f"Message {slot.seq}, {short_name(slot.subject, 80)}{sender}, {size}{text}."]
+        parts = [f"Message {slot.seq}, {short_name(slot.subject)}{sender}, {size}{text}."]
         if remaining >= 0:
             age = max(0.0, self.state.now - slot.t)
             parts.append(f"It is {format_duration(age)} old and expires in {format_duration(remaining)}.")
         if slot.id:
-            parts.append(f"Nats-Msg-Id {short_name(slot.id, 40)}.")
+            parts.append(f"Nats-Msg-Id {short_name(slot.id)}.")
         status = describe_slot_status(self.stream, slot)
         if status:
             parts.append(f"{status[0].upper()}{status[1:]}.")
@@ -95,7 +95,7 @@ class Row:
         """Return the fading outline of a removed message, with the reason in its tooltip."""
         gone, key = self.removed.get(column.first), self.key(column.first)
         reason = self.stream.explain_vacancy(column.first, column.last)
-        subject = f", {short_name(gone.subject, 80)}," if gone is not None and gone.subject else ""
+        subject = f", {short_name(gone.subject)}," if gone is not None and gone.subject else ""
         inferred = " (inferred)" if reason.inferred and reason.why else ""
         title = f"Message {column.first}{subject} was removed: {describe_removal(reason)}{inferred}."
         if reason.why in VACANCIES:
@@ -285,7 +285,7 @@ class Row:
 
 def _reader_group(pen: Pen, reader: Reader) -> Mark:
     """Return the pen's marks as a consumer's row, with its position as tooltip and inspector state."""
-    title = f"Consumer {short_name(reader.name, 40)}: {format_position(reader)}."
+    title = f"Consumer {short_name(reader.name)}: {format_position(reader)}."
     details = {"delivered": reader.delivered, "floor": reader.floor, "unacked": reader.out}
     return pen.group(title, state=details)
 
@@ -342,7 +342,7 @@ def _reader_placeholders(row: Row, readers: list[Reader], y: float) -> list[Mark
     marks: list[Mark] = []
     for reader in readers[:MAX_READERS]:
         key = f"reader/{stream.name}/{reader.name}"
-        title = f"Consumer {short_name(reader.name, 40)}: {format_position(reader)}."
+        title = f"Consumer {short_name(reader.name)}: {format_position(reader)}."
         marks.append(Group(key=key, marks=[], title=title, y=y))
     if len(readers) > MAX_READERS:
         marks.append(Group(key=f"reader/{stream.name}", marks=[], y=y))

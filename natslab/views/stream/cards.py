@@ -86,7 +86,7 @@ class Cards:
         self.height = y - 6
         hidden = len(self.state.shown) - len(self.shown)
         if hidden > 0:
-            names = join_names([short_name(s.name, 20) for s in self.state.shown[MAX_CARDS : MAX_CARDS + 6]])
+            names = join_names([short_name(s.name) for s in self.state.shown[MAX_CARDS : MAX_CARDS + 6]])
             text = f"{hidden} more: {names}" + (" …" if hidden > 6 else "")
             max_width = self.state.width - 2 * LABEL
             marks.append(label("more/streams", LABEL, y + 6, text, "t12 ink3", max_width=max_width))
@@ -109,7 +109,7 @@ class Cards:
                 f"{format_int(stream.messages)} of {stream.totals[0].format()}" if stream.came else "empty"
             )
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
-        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
+        title = f"{short_name(stream.name)}: {format_limits(stream)}; {format_storage(stream)}."
         details = {
             "messages": stream.messages,
             "bytes": stream.bytes if stream.record.is_report_current else "?",

@@ -45,7 +45,7 @@ def draw_consumers(pen: Pen, state: State, stream: Stream, belt: Belt, y: float)
             del counts["ack pending"]
         draw_name_and_counts(row, consumer, counts, belt.left, right, y)
         position = format_position(stream.readers[consumer.name])
-        title = f"Consumer {short_name(consumer.name, 40)}: {position}."
+        title = f"Consumer {short_name(consumer.name)}: {position}."
         pen.add(row.group(title, opens=["acks", stream.name, consumer.name]))
         statuses += [_draw_message(pen, state, consumer, each, y + below, radius) for each in belt.columns]
         y += (below + radius) * bool(belt.columns)

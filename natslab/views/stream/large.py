@@ -124,7 +124,7 @@ class Large:
             pen.label("retention", LABEL, 129, "retention:", "t11 ink3")
         if runs := self.discard_runs():
             pen.label("discard", self.discard_end(), 142, runs)
-        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
+        title = f"{short_name(stream.name)}: {format_limits(stream)}; {format_storage(stream)}."
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")]
         return pen.group(
             title,
@@ -189,10 +189,10 @@ class Large:
                     pen.add(*glyphs.draw_gauge(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / limit))
             else:
                 pen.label("size", LABEL, y + 15, size, "t11 num ink2")
-            title = f"{short_name(subject, 80) if is_named else caption}: {size}"
+            title = f"{short_name(subject) if is_named else caption}: {size}"
             title += f"; the limit per subject is {format_int(limit)}." if limit and is_named else "."
             line = command("js stream purge", stream.name, flags=f"--subject {quoted(subject)} -f")
-            actions = [Action(line, f"Purge {short_name(subject, 24)}")] if is_named and subject else []
+            actions = [Action(line, f"Purge {short_name(subject)}")] if is_named and subject else []
             marks.append(pen.group(title, state={"messages": n if count.is_exact else "?"}, actions=actions))
         return marks
 
@@ -355,7 +355,7 @@ class Large:
         parts.append(f"M{self.at.gate:g} {top:g}V{self.bottom:g}")
         shut = [s for s in self.named if not stream.lets_in(s)]
         status = (
-            f"It currently rejects {', '.join(short_name(s, 24) for s in shut[:4])}"
+            f"It currently rejects {', '.join(short_name(s) for s in shut[:4])}"
             if shut
             else "It currently accepts them"
         )

@@ -43,7 +43,7 @@ def draw_simple(state: State, scene: Scene) -> None:
     """Draw the simple level into a scene that has the detailed level's headline and note."""
     shown = state.shown
     if not shown and not describe_outage(state):
-        name = f" {short_name(state.of[0], 30)}" if state.of else ""
+        name = f" {short_name(state.of[0])}" if state.of else ""
         scene.sentence = [(f"There is no stream{name} yet.", "")]
         scene.note = [("Once it is created, the messages that it stores will appear here.", "")]
     elif len(shown) == 1 and shown[0].exists and len(shown[0].reasons) > 1:
@@ -110,7 +110,7 @@ def _describe_wait(state: State, stream: Stream, slot: Slot) -> str:
         if status and status.words == "due again":
             return "due\nagain"
         return "ack\npending" if wait == "ack" else "pending" if wait else ""
-    return f"kept for\n{short_name(names[0], 12) if len(names) == 1 else f'{len(names)} consumers'}"
+    return f"kept for\n{short_name(names[0]) if len(names) == 1 else f'{len(names)} consumers'}"
 
 
 class _Strip:
@@ -191,7 +191,7 @@ class _Strip:
         pen.label("total", self.right, y, counts, "t12 ink2 num end")
         rule = describe_rule(stream) if stream.exists else f"It {describe_end(stream)}."
         pen.label("how", LEFT, y + 18, rule, "t12 ink2", max_width=self.right - LEFT)
-        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
+        title = f"{short_name(stream.name)}: {format_limits(stream)}; {format_storage(stream)}."
         purge = Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")
         self.pen.add(pen.group(title, state={"messages": stream.messages}, actions=[purge] * stream.exists))
 

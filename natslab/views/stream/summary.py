@@ -121,7 +121,7 @@ def _describe_empty(state: State) -> tuple[str, Iterator[str]]:
         return describe_outage(state), iter(["Streams appear here once a server is running."])
     name = state.of[0] if state.of else "ORDERS"
     if state.of:
-        return f"There is no stream named {join_names([short_name(o, 24) for o in state.of])}.", iter(
+        return f"There is no stream named {join_names([short_name(o) for o in state.of])}.", iter(
             [advise_missing_stream(name)]
         )
     return "There are no streams yet, so published messages are not stored.", iter(
@@ -133,7 +133,7 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
     """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
     name, n, total = display_name(stream), stream.messages, stream.came
     if not total:
-        kept = list_some([short_name(subject, 24) for subject in stream.limits.subjects], 3)
+        kept = list_some([short_name(subject) for subject in stream.limits.subjects], 3)
         return f"{name} is empty. It stores messages published to {kept}." if kept else f"{name} is empty."
     if n and stream.limits.discard == "new" and stream.full:
         return _describe_full(stream)
@@ -214,7 +214,7 @@ def _describe_full(stream: Stream) -> str:
         size = f"{format_used(stream)} of {format_bytes(stream.limits.bytes)}"
     shut = [a.subject for a in reversed(stream.answers.values()) if a.what == "refused"]
     shut = [s for s in (shut or stream.per_subject) if not stream.lets_in(s)]
-    refusal = f"rejects {short_name(shut[0], 24)}" if shut else "rejects new subjects"
+    refusal = f"rejects {short_name(shut[0])}" if shut else "rejects new subjects"
     if not stream.limits.per_subject and stream.refused == 0:
         refusal = "rejects new messages"
     due = next_to_expire(stream)
@@ -313,7 +313,7 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
     for gone in displaced[:1]:
         if not ((successor := gone.successor) and gone.subject and limits.per_subject):
             continue
-        subject = short_name(gone.subject, 24)
+        subject = short_name(gone.subject)
         if stream.full and limits.discard == "new":
             detail = f"message {format_int(successor)} replaced message {format_int(gone.seq)}"
             yield f"{subject} is still accepted because it is at its per-subject limit: {detail}."
@@ -329,7 +329,7 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
         yield f"A message with the same Nats-Msg-Id as message {format_int(duplicate.seq)} was not stored."
     if refused is not None and not (stream.full and limits.discard == "new"):
         yield (
-            f"A message on {short_name(refused.subject, 30)} was rejected: {refusal_reason(refused)} "
+            f"A message on {short_name(refused.subject)} was rejected: {refusal_reason(refused)} "
             f"(error {refused.code})."
         )
     yield from _retention_notes(stream)

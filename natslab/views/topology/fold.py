@@ -81,7 +81,7 @@ def _handle_server(state: State, event: Server) -> None:
     if event.state != node.state:
         node.since = event.t
         if event.state != "starting":
-            state.change = f"{short_name(event.name, 20)} is {event.state}"
+            state.change = f"{short_name(event.name)} is {event.state}"
     node.state = event.state
     node.cluster, node.domain = event.cluster or node.cluster, event.domain or node.domain
     node.version = event.version or node.version

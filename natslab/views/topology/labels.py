@@ -16,7 +16,7 @@ LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "le
 
 def format_names(names: list[str], limit: int = 4) -> str:
     """Return names as a phrase, with those beyond `limit` counted, e.g. "n1, n2 and 3 more"."""
-    shown = [short_name(n, 20) for n in names[:limit]]
+    shown = [short_name(n) for n in names[:limit]]
     omitted = len(names) - len(shown)
     return join_names([*shown, f"{omitted} more"] if omitted > 0 else shown)
 

@@ -46,7 +46,7 @@ def draw(state: State) -> Scene:
     scene.width = topo.plan.width
     if not topo.nodes:
         if state.of:
-            text, max_width = f"filter: {short_name(state.of[0], 60)}", topo.plan.right - LABELS
+            text, max_width = f"filter: {short_name(state.of[0])}", topo.plan.right - LABELS
             scene.marks = [label("nothing/", LABELS, 124, text, "t11 ink3", max_width=max_width)]
         return scene
     scene.sentence = _style_subjects(topo, scene.sentence)
@@ -82,7 +82,7 @@ def draw(state: State) -> Scene:
 def _draw_captions(topo: Seen) -> list[Text]:
     """Return the lines under the simple level's panels: what the symbols mean, and what can be clicked."""
     lost = any(client.lost for node in topo.nodes for client in topo.clients(node.name))
-    rest = ", ".join(short_name(group.name, 20) for group in topo.plan.rest)
+    rest = ", ".join(short_name(group.name) for group in topo.plan.rest)
     targets = "a server or a link" if any(wire.is_managed for wire in topo.wires) else "a server"
     lines = {
         "rest": rest and f"Not shown: {rest}",
@@ -152,7 +152,7 @@ def _draw_footer(topo: Seen, links: list[Mark]) -> list[Text]:
     left = LABELS
     if not topo.plan.labels:  # the totals take up the left side
         left += text_width(_format_summary(topo), "t11") + 24
-    rest = [short_name(g.name, 20) for g in topo.plan.rest]
+    rest = [short_name(g.name) for g in topo.plan.rest]
     if rest and right - left > 90:
         text = f"not shown: {', '.join(rest)}"
         marks.append(label("foot/rest", left, y, text, "t11 ink3", max_width=right - left))
@@ -207,7 +207,7 @@ def _draw_flights(topo: Seen) -> list[Flight]:
 
 def _endpoint_name(key: str) -> str:
     """Return the display name of a hop's end, which is a server name or "client/<label>"."""
-    return short_name(key.removeprefix("client/"), 30)
+    return short_name(key.removeprefix("client/"))
 
 
 def _endpoint_positions(topo: Seen) -> dict[str, tuple[float, float]]:
@@ -255,7 +255,5 @@ def _build_controls(topo: Seen) -> list[Action]:
     if any(w.is_managed and w.state != "open" for w in topo.wires):
         actions.append(Action("natslab heal", "Heal all"))
     down = [n.name for n in topo.nodes if n.state == "down"]
-    actions += [
-        Action(command("natslab restart", name), f"Restart {short_name(name, 20)}") for name in down[:2]
-    ]
+    actions += [Action(command("natslab restart", name), f"Restart {short_name(name)}") for name in down[:2]]
     return actions

@@ -210,7 +210,7 @@ def _draw_dots(
         _draw_client(c, left + DOT_PITCH * (i % per_row), baseline - 4 - DOT_PITCH * (i // per_row))
         for i, c in enumerate(shown)
     ]
-    names = ", ".join(short_name(c.label, 20) for c in members[:8]) + (", …" if len(members) > 8 else "")
+    names = ", ".join(short_name(c.label) for c in members[:8]) + (", …" if len(members) > 8 else "")
     pen = Pen(f"clients/{server_}")
     pen.label("n", left + DOT_PITCH * (per_row - 1) + 9, baseline, number, "t11 ink2 num")
     return [*marks, pen.group(f"{pluralize(len(members), 'client')} on {sanitize_text(server_)}: {names}.")]

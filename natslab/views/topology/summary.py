@@ -34,9 +34,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
     """Return the headline and note for the visible topology, covering up to two problems."""
     state = topo.state
     if not topo.nodes and state.of and state.nodes:
-        return f"There is no server or cluster named {short_name(state.of[0], 30)}.", describe_available(
-            state
-        )
+        return f"There is no server or cluster named {short_name(state.of[0])}.", describe_available(state)
     if state.is_attached:
         return _describe_external(topo)
     if describe_outage(state):
@@ -134,7 +132,7 @@ def _find_problems(topo: Seen) -> Iterator[Summary]:
     yield from _describe_meta(topo)
     slow = [w for w in topo.wires if w.state == "delayed"]
     if slow:
-        pair = f"between {short_name(slow[0].a, 20)} and {short_name(slow[0].b, 20)}"
+        pair = f"between {short_name(slow[0].a)} and {short_name(slow[0].b)}"
         suffix = f" and on {pluralize(len(slow) - 1, 'more link')}" if len(slow) > 1 else ""
         note = "The delay applies in each direction, so a round trip is delayed by twice as much."
         yield f"Traffic {pair}{suffix} is delayed by {format_interval(slow[0].delay)}.", note
@@ -164,9 +162,9 @@ def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator
     text = f"{format_names(small)} {_is_or_are(small)} cut off from {format_names(large)}."
     if len(sides) > 2:
         parts = join_names([format_names(side, 3) for side in sides])
-        text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions: {parts}."
+        text = f"{short_name(group.name)} is split into {len(sides)} partitions: {parts}."
         if len(sides) > 4 or len(text) > SENTENCE:
-            text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions."
+            text = f"{short_name(group.name)} is split into {len(sides)} partitions."
     elif blocked_state(inside) == "held":
         text = f"{format_names(small)} cannot reach {format_names(large)} because the links are held."
     yield text, _describe_sides(topo, group, sides)
@@ -197,13 +195,13 @@ def _describe_strays(topo: Seen) -> Iterator[Summary]:
         if not group.cluster or not expected:
             continue
         names, verb = format_names(group.names), "reports" if len(group.nodes) == 1 else "report"
-        where = f"cluster {short_name(group.name, 20)}, not in {short_name(expected[0], 20)}"
+        where = f"cluster {short_name(group.name)}, not in {short_name(expected[0])}"
         count = sum(g.cluster for g in topo.groups)
         note = "Routes require the same cluster name on every server. To check: %natslab conf"
         pronoun = "it is" if len(group.nodes) == 1 else "they are"
         yield (
             f"{names} {verb} that {pronoun} in {where}, so there are {spell_number(count)} clusters.",
-            f"{note} {short_name(group.names[0], 20)}",
+            f"{note} {short_name(group.names[0])}",
         )
 
 
@@ -217,7 +215,7 @@ def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             note = "" if covered & {w.key for w in wires} else _describe_majority(topo, a)
             covered.update(w.key for w in wires)
             yield (
-                f"{short_name(a.name, 20)} is cut off from {format_names([b.name for b in others], 3)}.",
+                f"{short_name(a.name)} is cut off from {format_names([b.name for b in others], 3)}.",
                 note,
             )
     for i, a in enumerate(core):
@@ -227,7 +225,7 @@ def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             if all(w.key in covered for w in blocked):
                 continue
             covered.update(w.key for w in blocked)
-            names = f"{short_name(a.name, 20)} and {short_name(b.name, 20)}"
+            names = f"{short_name(a.name)} and {short_name(b.name)}"
             if len(blocked) < len(wires):
                 are = "is" if len(blocked) == 1 else "are"
                 text = f"{len(blocked)} of {len(wires)} links between {names} {are} {blocked_state(blocked)}."
@@ -274,17 +272,17 @@ def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             continue
         covered.update(w.key for w in blocked)
         leaf_name, hub_name, lost = (
-            short_name(leaf.name, 20),
-            short_name(hub.name, 20),
+            short_name(leaf.name),
+            short_name(hub.name),
             subjects_to_hub(blocked[0]),
         )
         detail = ""
         if 0 < len(lost) < 3:
-            names = join_names([short_name(subject, 24) for subject in lost])
+            names = join_names([short_name(subject) for subject in lost])
             detail = f": {names} no longer {'reaches' if len(lost) == 1 else 'reach'} {hub_name}"
         elif lost:
             subjects = count_subjects(lost).format("subject")
-            detail = f": {subjects}, such as {short_name(lost[0], 20)}, no longer reach {hub_name}"
+            detail = f": {subjects}, such as {short_name(lost[0])}, no longer reach {hub_name}"
         text = f"{leaf_name} is cut off from {hub_name}{detail}."
         if blocked_state(blocked) == "held":
             text = f"{leaf_name} cannot reach {hub_name} because the link is held."
@@ -299,7 +297,7 @@ def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
 def _describe_blocked(wires: list[Wire]) -> Summary:
     """Return the headline and note for cut or held links that do not partition anything."""
     wire = wires[0]
-    a, b = short_name(wire.a, 20), short_name(wire.b, 20)
+    a, b = short_name(wire.a), short_name(wire.b)
     note = f"Routes do not relay, so clients on {a} and {b} cannot exchange messages."
     if len(wires) > 1:
         mixed = {w.state for w in wires} == {"cut", "held"}
@@ -389,7 +387,7 @@ def _describe_healthy(topo: Seen) -> Summary:
             format_names([g.name for g in leafs], 3),
             "is connected to" if len(leafs) == 1 else "are connected to",
         )
-        hub = short_name(next(iter(hubs)), 20) if len(hubs) == 1 else "their hubs"
+        hub = short_name(next(iter(hubs))) if len(hubs) == 1 else "their hubs"
         connected = all(any(w.there for w in topo.wires_of(g)) for g in leafs)
         if not connected:
             reach = "is not connected to" if len(leafs) == 1 else "are not all connected to"
@@ -408,7 +406,7 @@ def _describe_healthy(topo: Seen) -> Summary:
         )
     if clusters and len(clusters[0].nodes) > 1:
         return _describe_mesh(topo, clusters[0])
-    name, count = short_name(topo.nodes[0].name, 20), topo.count
+    name, count = short_name(topo.nodes[0].name), topo.count
     if len(topo.nodes) > 1:
         return (
             f"{pluralize(len(topo.nodes), 'server')} are running but not linked to each "
@@ -426,7 +424,7 @@ def _describe_healthy(topo: Seen) -> Summary:
 
 def _describe_mesh(topo: Seen, group: Group) -> Summary:
     """Return the headline and note for a single cluster: its size and whether all routes are up."""
-    size, name = len(group.nodes), short_name(group.name, 20)
+    size, name = len(group.nodes), short_name(group.name)
     routes = [w for w in topo.wires if w.type == "route"]
     if not routes:
         return f"Cluster {name} has {size} servers{_clients_clause(topo)}.", ""

@@ -40,7 +40,7 @@ def draw_wall(
     `ends` names the two clusters if `wires` are all the links between them.
     """
     status = blocked_state(wires)
-    names = join_names([f"{short_name(w.a, 20)} and {short_name(w.b, 20)}" for w in wires[:3]])
+    names = join_names([f"{short_name(w.a)} and {short_name(w.b)}" for w in wires[:3]])
     suffix = f", and {len(wires) - 3} more" if len(wires) > 3 else ""
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y[0]:g}V{y[1]:g}", "wall", 3)
@@ -76,7 +76,7 @@ def draw_short_wall(
     key, curved = f"wall/{wire.a}|{wire.b}", y - y0 > 8
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y - 17:g}V{y + 17:g}", "wall", 3)
-    title = f"The link between {short_name(wire.a, 20)} and {short_name(wire.b, 20)} is {wire.state}."
+    title = f"The link between {short_name(wire.a)} and {short_name(wire.b)} is {wire.state}."
     mark = pen.group(title, state={"state": wire.state}, actions=[heal_action([wire])], classes="menu")
     text = f"{wire.state} {format_age(now, [wire])}"
     width = text_width(text, "t11")

@@ -237,7 +237,7 @@ def _draw_stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
 
 def _format_tooltip(wire: Wire, rates: Rates) -> str:
     """Return a link's tooltip: its state, rates, leafnode subjects and why it is not connected."""
-    a, b = short_name(wire.a, 30), short_name(wire.b, 30)
+    a, b = short_name(wire.a), short_name(wire.b)
     text = f"The {wire.type} between {a} and {b} is {format_link_state(wire)}."
     if wire.type == "leafnode":
         text += f" The connection is always opened by {a}, never by {b}."

@@ -150,7 +150,7 @@ def _draw_operator(
 
 def _draw_account(account: Account, cols: Columns, y: float) -> Group:
     """Return an account's box with its signature check, any fault, and a Push action if needed."""
-    pen, title = Pen(f"account/{account.id}"), short_name(display_name(account), 60)
+    pen, title = Pen(f"account/{account.id}"), short_name(display_name(account))
     if account.signed:
         _draw_check(pen, cols.account - 60, y, cols.account, BROKEN if account.fault else VALID)
         title += f": {format_signature(account)}"

@@ -30,7 +30,7 @@ def describe(state: State) -> tuple[str, str]:
         )
     capture = max(reversed(state.shown), key=lambda capture: (bool(capture.secret), capture.tls == "none"))
     if capture.secret:
-        operations = ", ".join(short_name(name, 8) for name in capture.readable[:5])
+        operations = ", ".join(short_name(name) for name in capture.readable[:5])
         note = f"No TLS: {operations} and the {capture.secret} (masked here) were plain text."
     elif capture.tls == "none":
         is_greeting = capture.readable == ["INFO"]  # TLS may follow it

@@ -12,10 +12,10 @@ import msgspec
 import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Locator, Page
 
-from natslab.drawing.header import header, headline
+from natslab.drawing.attributes import STATIC
+from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import Scene
-from natslab.drawing.svg import STATIC
 
 #: A fake of the model that anywidget passes to a module, with messages in both directions.
 MODEL = """
@@ -80,7 +80,7 @@ def strip(scene: Scene) -> dict[str, Any]:
         "title": scene.title,
         "height": scene.height,
         "width": scene.width,
-        "top": scene.top,
+        "top": lay_out_headline(scene)[1],
         "foot": legend_height(legend_marks(scene)),
         "lab": scene.lab,
         "said": said.strip(),
@@ -92,7 +92,7 @@ def strip(scene: Scene) -> dict[str, Any]:
 
 def full(scene: Scene, seq: int = 1, at: dict[str, Any] | None = None) -> dict[str, Any]:
     """Return the message that sends a complete scene."""
-    marks = msgspec.to_builtins([*headline(scene), *scene.marks])
+    marks = msgspec.to_builtins([*lay_out_headline(scene)[0], *scene.marks])
     body = {**strip(scene), "marks": marks, "flights": msgspec.to_builtins(scene.flights)}
     return {"op": "scene", "full": True, "seq": seq, "scene": body, "cursor": at or cursor()}
 

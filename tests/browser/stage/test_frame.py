@@ -7,9 +7,9 @@ from typing import Any
 import msgspec
 import pytest
 
+from natslab.drawing.attributes import STATIC
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Action, Circle, Group, Legend, Mark, Path, Rect, Scene
-from natslab.drawing.svg import STATIC
 
 from .conftest import SIMULATED_CLOCK, cursor, full
 

@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from natslab.drawing.header import header, headline
+from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import legend_marks
 from natslab.drawing.scene import NARROW, WIDTH, Path, Scene, walk
 from natslab.drawing.svg import to_svg
@@ -84,7 +84,7 @@ def test_renderer_draws_the_same_marks_as_the_svg(open_stage):
         for e in ElementTree.fromstring(to_svg(scene)).iter()
         if "data-key" in e.attrib
     }
-    marks = list(walk([*header(scene), *headline(scene), *scene.marks, *legend_marks(scene)]))
+    marks = list(walk([*header(scene), *lay_out_headline(scene)[0], *scene.marks, *legend_marks(scene)]))
     flights = {f.key for f in scene.flights}
     assert {m.key for m in marks} | flights == set(drawn) == set(still)
     # The renderer draws arrows and flights as groups of shapes.
