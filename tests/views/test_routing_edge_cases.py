@@ -6,10 +6,10 @@ from natslab.drawing.shapes import path_points
 from natslab.tape.event import Conn, End, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.views import journey, routing
 from natslab.views.routing.fold import MAX_PENDING
+from natslab.views.routing.mappings import MAX_BRANCHES
 from natslab.views.routing.rules import MAX_RULES
 from natslab.views.routing.state import MAX_CLIENTS, matches_template
 from natslab.views.routing.summary import MAX_TABLE_ROWS
-from natslab.views.routing.switches import MAX_BRANCHES
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed, snapshotted
 from tests.views.replay import Replay

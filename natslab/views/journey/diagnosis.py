@@ -14,10 +14,10 @@ from natslab.views._accounts import list_crossings
 from natslab.views._counts import Count
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
-from natslab.views.routing.journey import split_by_server
 from natslab.views.routing.misses import explain_miss
 from natslab.views.routing.state import LINKS, Message
 from natslab.views.routing.verdicts import Verdict, build_verdicts
+from natslab.views.routing.visits import split_by_server
 
 #: The topic of a miss -> what to do about it
 _ADVICE = {

@@ -12,6 +12,7 @@ from natslab.views import _parts as parts
 from natslab.views._counts import Count
 from natslab.views.routing.state import LINKS, Message, State, is_delivery
 from natslab.views.routing.verdicts import Shown
+from natslab.views.routing.visits import split_by_server
 
 MAX_SERVERS = 8
 MAX_DELIVERIES = 6  # of one server; the last of them stands for the rest
@@ -23,9 +24,9 @@ def draw_trace(state: State, shown: Shown) -> Element | None:
     message = shown.message
     if message is None:
         return None
-    visits = _split_by_server(message)
+    visits = split_by_server(message)
     is_whole = len(message.hops) < state.most_hops
-    rows = [_draw_visit(message, visit, is_whole) for visit in visits[:MAX_SERVERS]]
+    rows = [_draw_visit(message, visit.hops, is_whole) for visit in visits[:MAX_SERVERS]]
     if visits[MAX_SERVERS:]:
         rows.append(
             boxes.text(
@@ -49,19 +50,6 @@ def _judge(state: State, shown: Shown, message: Message) -> str:
     if shown.differs:
         return f"is unexpected for {join_names(sorted({v.sub.client for v in shown.differs})[:4])}"
     return "is as expected on the servers it reached" if shown.missed else "is as expected"
-
-
-def _split_by_server(message: Message) -> list[list[tuple[int, Hop]]]:
-    """Return the message's hops with their indices, in one list for each server that it entered."""
-    visits: list[list[tuple[int, Hop]]] = []
-    for i, hop in enumerate(message.hops):
-        if hop.step == "in" or not visits:
-            visits.append([(i, hop)])
-        else:
-            next((each for each in reversed(visits) if each[0][1].place == hop.place), visits[-1]).append(
-                (i, hop)
-            )
-    return visits
 
 
 def _draw_visit(message: Message, visit: list[tuple[int, Hop]], is_whole: bool) -> Element:
