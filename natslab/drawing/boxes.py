@@ -76,9 +76,14 @@ _EMPTY = Block(0, 0, lambda sheet, x, y, height: None)
 
 def lay_out(element: Element, scene_width: float, top: float = TOP) -> Sheet:
     """Return the sheet of an element that fills a scene's width between its margins, from y = `top` down."""
-    block = element(scene_width - 2 * MARGIN)
-    sheet = Sheet(bottom=round(top + block.height, 2))
-    block.paint(sheet, MARGIN, top, block.height)
+    return place(element, MARGIN, top, scene_width - 2 * MARGIN)
+
+
+def place(element: Element, x: float, y: float, width: float) -> Sheet:
+    """Return the sheet of an element with its top left corner at (x, y), and this width available."""
+    block = element(width)
+    sheet = Sheet(bottom=round(y + block.height, 2))
+    block.paint(sheet, x, y, block.height)
     return sheet
 
 

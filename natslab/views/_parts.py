@@ -9,7 +9,7 @@ from natslab.drawing import boxes
 from natslab.drawing.boxes import Block, Element, Frame
 from natslab.drawing.layout import Point, simplify_polyline
 from natslab.drawing.pen import Pen, circle, path, rect
-from natslab.drawing.scene import Action, Mark
+from natslab.drawing.scene import Action, Mark, Scene
 from natslab.drawing.shapes import points_path, px
 from natslab.drawing.text import Run, text_width
 from natslab.views._dots import draw_face, draw_timer
@@ -42,6 +42,13 @@ def section(key: str, name: str, *elements: Element | None, remark: str = "", ga
     runs = [(name, "t13 w6"), (f"  {remark}" * bool(remark), "t12 ink3")]
     head = boxes.stack(rule(f"{key}/rule"), boxes.text(f"{key}/title", runs), gap=10)
     return boxes.pad(boxes.stack(head, boxes.stack(*elements, gap=gap), gap=8), top=18)
+
+
+def append(scene: Scene, *elements: Element | None) -> None:
+    """Add elements, such as sections, below a scene's marks, and extend its height."""
+    sheet = boxes.lay_out(boxes.stack(*elements, gap=0), scene.width, scene.height - 12)
+    scene.marks += sheet.marks
+    scene.height = sheet.bottom + 12
 
 
 def rule(key: str) -> Element:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from natslab.drawing.scene import Path, Scene, Text, walk
+from natslab.drawing.scene import Scene, Text, walk
 from natslab.tape.event import (
     End,
     Event,
@@ -19,7 +19,7 @@ from natslab.tape.event import (
 )
 from natslab.tape.subject import matches
 from natslab.views import routing
-from tests.views.pictures import check
+from tests.views.pictures import check, keyed
 
 
 class Story:
@@ -137,7 +137,12 @@ def texts(scene: Scene) -> list[str]:
     return ["".join(t for t, _ in mark.runs) for mark in walk(scene.marks) if isinstance(mark, Text)]
 
 
-def way(scene: Scene, key: str) -> Path:
-    found = [m for m in walk(scene.marks) if m.key == key]
-    assert len(found) == 1 and isinstance(found[0], Path), key
-    return found[0]
+def is_taken(scene: Scene, key: str) -> bool:
+    """Return whether the line to the mark `key` has the colour of a message that went that way."""
+    return "flight" in keyed(scene)[f"way/{key}"].classes.split()
+
+
+def mismatches(scene: Scene) -> list[str]:
+    """Return the tokens that are marked as not matching."""
+    runs = (run for mark in walk(scene.marks) if isinstance(mark, Text) for run in mark.runs)
+    return sorted(text for text, classes in runs if "dead" in classes.split())

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from natslab.drawing.scene import Group, Scene, Text, walk
+from natslab.drawing.scene import Group, Scene
 from natslab.drawing.svg import to_svg
 from natslab.tape.event import (
     Conn,
@@ -23,10 +23,11 @@ from natslab.tape.event import (
     Sub,
 )
 from natslab.views import routing
+from natslab.views.routing.receivers import MAX_CARDS
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
-from tests.views.pictures import keyed, keys, snapshotted
-from tests.views.routings import Story, shop, texts, way
+from tests.views.pictures import check_simple, keyed, keys, snapshotted
+from tests.views.routings import Story, is_taken, mismatches, shop, texts
 
 # --- summary and table ------------------------------------------------------------------------
 
@@ -65,11 +66,9 @@ def test_table_shows_receivers_and_mismatches() -> None:
     assert snapshotted(story.row[chosen[0]][3:])[:2] == ["chosen", "1"]
     assert snapshotted(story.row["all"])[:3] == ["all", "orders.eu.new", ""]
     scene = story.check()
-    assert way(scene, "way/node/orders.eu").width == 3
-    assert way(scene, "way/node/orders.us").width == 1
-    assert way(scene, "way/leaf/orders.>").width == 3
-    under = [t for m in walk(scene.marks) if isinstance(m, Text) for t, c in m.runs if "under" in c]
-    assert sorted(under) == ["paid", "us"]
+    assert is_taken(scene, "node/orders.eu") and is_taken(scene, "sub/audit/1")
+    assert not is_taken(scene, "node/orders.us.*") and not is_taken(scene, "sub/us-desk/1")
+    assert mismatches(scene) == ["paid", "us"]
 
 
 @pytest.mark.parametrize(
@@ -95,7 +94,7 @@ def test_message_without_subscribers_is_shown_as_lost() -> None:
     assert story.state.last is not None and story.state.last.outcome == "nobody"
     assert mentions(snapshotted(story.words), "orders.new", 2)
     (flight,) = story.check().flights
-    assert flight.end == "lost" and flight.label == "lost"
+    assert flight.end == "lost"
     alone = Story()
     alone.pub("shop", "orders.new")
     assert mentions(snapshotted(alone.words), "orders.new")
@@ -126,11 +125,8 @@ def test_a_mapping_declared_and_observed() -> None:
     assert last.stored_in == ["ORDERS"]
     assert mentions(snapshotted(story.words), "orders.old.new", "ORDERS")
     scene = story.check()
-    card = next(m for m in scene.marks if m.key == "map/orders.old.*")
-    assert isinstance(card, Group)
-    struck = [t for m in card.marks if isinstance(m, Text) for t, c in m.runs if "strike" in c]
-    assert struck == ["old"]
-    assert way(scene, "way/store/ORDERS").width == 3
+    assert {"old", "eu"} <= set(texts(scene))
+    assert is_taken(scene, "stream/ORDERS") and "rule/orders.old.*/move/2/2" in keys(scene)
 
 
 def test_weights_declared_and_observed() -> None:
@@ -149,7 +145,7 @@ def test_weights_declared_and_observed() -> None:
     story.sub("old", "w.v1").sub("new", "w.v2")
     for i in range(10):
         story.pub("web", "w.x", to="w.v1" if i != 3 else "w.v2")
-    assert {"50 %", "5 ± 3", "9"} <= set(texts(story.check()))
+    assert any(mentions(text, 9, "5 ± 3") for text in texts(story.check()))
     said = routing.table(story.state).text()
     assert mentions(snapshotted(said), 50, 90)
     assert mentions(said, 10)
@@ -164,7 +160,7 @@ def test_message_dropped_by_a_mapping_is_lost() -> None:
     assert story.state.last is not None and story.state.last.outcome == "lost"
     assert mentions(snapshotted(story.words), "a.b")
     scene = story.check()
-    assert scene.flights[0].label == "lost"
+    assert scene.flights[0].end == "lost"
     assert "dropped" in texts(scene)
 
 
@@ -197,8 +193,8 @@ def test_trace_and_matcher_mismatch_is_flagged() -> None:
     assert mentions(snapshotted(story.words), "audit", "ghost")
     assert story.row["audit"][3] == "Δ yes" and story.row["billing"][3] == "yes"
     scene = story.check()
-    assert any(e.glyph == "diamond" and e.count == 2 for e in scene.legend)
-    assert way(scene, "way/leaf/payments.*").width == 3
+    assert sorted(text for text in texts(scene) if text.startswith("Δ")) == ["Δ audit", "Δ ghost"]
+    assert "trace/title" in keyed(check_simple(routing, story.state))
 
 
 def test_subscribe_racing_a_publish_is_not_a_mismatch() -> None:
@@ -358,9 +354,8 @@ def test_bulk_is_counted_not_drawn() -> None:
     assert story.state.published == 10_001
     assert story.row["audit"][3:] == ["yes", "10 001", "+10 000"]
     scene = story.check()
-    assert not scene.flights
-    assert way(scene, "way/leaf/orders.>").width == 3
-    assert any(mentions(text, "10 000", "loader", "audit") for text in texts(scene))
+    assert len(scene.flights) == 1 and is_taken(scene, "sub/audit/1")
+    assert mentions(texts(scene), "loader", "10 000", "10 001")
     story.t += 2
     story.pub("shop", "orders.new")
     assert mentions(snapshotted(story.words), "orders.new", 1, 2)
@@ -388,7 +383,7 @@ def test_stored_messages_are_counted() -> None:
     assert mentions(snapshotted(story.words), "orders.new", 2, 3, "audit", "w2")
     assert mentions(story.words, "ORDERS")
     scene = story.check()
-    assert "msg/ORDERS/5" in keys(scene)
+    assert is_taken(scene, "stream/ORDERS")
     story.t += 2
     story.add(Pub(id="c/1/2", client="shop", subject="orders.new"))
     story.add(Store(id="c/1/2", client="shop", stream="ORDERS", seq=6))
@@ -502,23 +497,47 @@ def test_literal_tokens_sort_before_wildcards() -> None:
     story = Story()
     for pattern in ("a.>", "a.*", "a.c", "a.b", "a"):
         story.sub(pattern, pattern)
-    at = rows(story.check())
-    order = sorted(at, key=lambda key: at[key][1])
-    assert [key.split("/")[1] for key in order] == ["a", "a.b", "a.c", "a.*", "a.>"]
+    nodes = sorted((m for m in story.check().marks if m.key.startswith("node/")), key=lambda m: m.y)
+    assert [m.key.split("/")[1] for m in nodes] == ["a", "a.b", "a.c", "a.*", "a.>"]
 
 
 def test_more_rows_than_fit_are_counted() -> None:
     story = Story()
     for i in range(30):
-        story.sub(f"c{i:02}", f"x.{i % 15}.>" if i % 2 else f"y.{i}")
-    story.sub("busy", "z.>")
+        story.sub(f"c{chr(97 + i % 26) * (1 + i // 26)}", f"x.{i}.>" if i % 2 else f"y.{i}")
+    story.sub("near", "z.b").sub("busy", "z.>")
     for _ in range(3):
         story.pub("p", "z.a")
+    marks = keyed(story.check())
+    drawn = [s.key for s in story.state.subscriptions if s.key in marks]
+    assert len(drawn) == MAX_CARDS - 1 and {"sub/busy/1", "sub/near/1"} <= set(drawn)
+    assert mentions(marks["sub/more"].title, 32 - len(drawn))
+    assert len(routing.table(story.state).rows) == 33
+
+
+def test_alike_subscriptions_share_a_card_that_a_click_opens() -> None:
+    story = Story()
+    for i in range(40):
+        story.sub(f"robot-{i}", f"fleet.r{i}.cmd")
+    story.pub("gateway", "fleet.r7.cmd")
     scene = story.check()
-    drawn = [key for key in keys(scene) if key in {s.key for s in story.state.subscriptions}]
-    assert len(drawn) == 12 and "sub/busy/1" in drawn
-    assert any(t.startswith("×19 ") for t in texts(scene))
-    assert len(routing.table(story.state).rows) == 32
+    (family,) = [mark for mark in scene.marks if mark.key.startswith("family/")]
+    assert is_taken(scene, "sub/robot-7/1") and not is_taken(scene, family.key)
+    assert mentions(family.title, "robot-*", 39) and mentions(mismatches(scene), 39)
+    story.state.selection = family.key
+    assert {sub.key for sub in story.state.subscriptions} <= set(keys(story.check()))
+
+
+def test_tokens_lie_below_those_that_they_are_compared_with() -> None:
+    story = Story().sub("refunds", "acme.*.germany.refunded").sub("fraud", "acme.payments")
+    message = f"msg/{story.pub('checkout', 'acme.payments.germany.created')}"
+    scene = check_simple(routing, story.state)
+    marks = keyed(scene)
+    for key, count in (("sub/refunds/1", 4), ("sub/fraud/1", 3)):
+        for i in range(count):
+            own, above = (marks[each].x + marks[f"{each}/subject/{i}"].x for each in (key, message))
+            assert own == pytest.approx(above)
+    assert mentions(mismatches(scene), "refunded", 2) and "payments" not in mismatches(scene)
 
 
 def test_each_receiver_gets_a_flight_from_the_publisher() -> None:
@@ -528,7 +547,6 @@ def test_each_receiver_gets_a_flight_from_the_publisher() -> None:
     assert {f.key for f in flights} == {f"fly/{id}/sub/{c}/1" for c in "abc"}
     assert {f.group for f in flights} == {f"msg/{id}"}
     assert len({f.d.split("L")[0] for f in flights}) == 1  # all begin at the publisher
-    assert [f.key.split("/")[5] for f in flights] == ["a", "b", "c"]  # in the order of the trace
 
 
 def test_simultaneous_messages_are_animated_together() -> None:
@@ -543,18 +561,12 @@ def test_simultaneous_messages_are_animated_together() -> None:
     assert len(at) == 1  # a static image shows one dot at the receiver
 
 
-def test_hover_highlights_the_path_to_the_root() -> None:
+def test_hover_highlights_the_path_from_the_publisher() -> None:
     story = shop()
-    story.pub("shop", "orders.eu.new")
-    scene = story.check()
-    billing = next(m for m in scene.marks if m.key == "sub/billing/1")
-    assert {"way/node/orders.*.new", "node/orders.*.new", "way/node/orders", "way/leaf/orders.*.new"} <= set(
-        billing.light
-    )
-    known = keys(scene)
-    for mark in walk(scene.marks):
-        if mark.key.startswith("sub/"):
-            assert all(key in known for key in mark.light if key != "way/in"), mark.key
+    id = story.pub("shop", "orders.eu.new")
+    marks = keyed(story.check())
+    assert marks["sub/billing/1"].light == ["way/sub/billing/1", f"msg/{id}"]
+    assert all(key in marks for mark in marks.values() for key in mark.light)
 
 
 HOSTILE = [

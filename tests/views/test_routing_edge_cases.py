@@ -2,9 +2,9 @@
 
 import pytest
 
-from natslab.drawing.shapes import path_points
 from natslab.tape.event import Conn, End, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.views import journey, routing
+from natslab.views.routing.cards import MAX_STREAMS
 from natslab.views.routing.fold import MAX_PENDING
 from natslab.views.routing.mappings import MAX_BRANCHES
 from natslab.views.routing.rules import MAX_RULES
@@ -169,7 +169,7 @@ def test_hidden_steps_and_rows_are_counted():
     story = Story().sub("a", "x.y")
     story.pub("p", "x.y.z.0.1", stores=tuple(f"S{n}" for n in range(20)))
     story.add(Server(name="n1", state="frozen"))
-    assert any(key.endswith("more/dot") for key in keyed(story.check()))
+    assert mentions(keyed(story.check())["stream/more"].runs[0][0], 20 - MAX_STREAMS)
     for n in range(MAX_TABLE_ROWS + 2):
         story.sub(f"c{n}", "x.y")
     story.pub("p", "x.y")
@@ -289,43 +289,12 @@ def test_an_unfinished_trace_is_shown_after_a_while():
     assert story.state.last.is_trace_incomplete
 
 
-def test_long_publisher_subject_continues_on_a_second_line():
-    story = Story().sub("desk", "orders.>")
-    story.pub("shop", "orders.eu.shipped")
-    lines = [m for m in keyed(story.check())["pub/shop"].marks if "/subject" in m.key]
-    assert "".join(text for line in lines for text, _ in line.runs) == "orders.eu.shipped"
-
-
 @pytest.mark.parametrize("to", ["till.paris", "shop.paris.3.299"])
 def test_trace_steps_spread_out_for_long_labels(to):
     story = Story().sub("desk", ">")
     story.pub("till", "till.paris", to=to)
     steps = [m for key, m in keyed(story.check()).items() if key.startswith("hop/") and key.endswith("/word")]
     assert len(steps) == 3 and not any("…" in text for step in steps for text, _ in step.runs)
-
-
-def test_path_to_a_lower_stream_passes_beside_the_messages_of_an_upper_one():
-    story = Story().sub("desk", "sensors.>")
-    for _ in range(12):
-        story.pub("sensor", "sensors.t1", stores=("EDGE", "MORE"))
-    marks = keyed(story.check())
-    trunk = path_points(marks["way/store/MORE"].d)[0][0] + 10
-    assert all(slot.x > trunk for key, slot in marks.items() if key.startswith("msg/EDGE/"))
-
-
-def test_steps_on_several_servers_spread_out_for_long_labels():
-    replay = Replay(routing, servers=("EAST-n1", "WEST-n2"))
-    east, west = ({"id": "c/1/1", "subject": "news", "place": name} for name in ("EAST-n1", "WEST-n2"))
-    replay.add(
-        Pub(id="c/1/1", client="editor", subject="news", traced=True),
-        Hop(**east, step="in", client="editor"),
-        Hop(**east, step="egress", via="gateway", client="WEST-n2", hop="1"),
-        Hop(**west, step="in", via="gateway", client="EAST-n1", hop="1"),
-        Hop(**west, step="egress", client="ben", sub="news"),
-        End(of="trace", id="c/1/1", outcome="delivered", count=1),
-    )
-    labels = " ".join(texts(routing.draw(replay.state)))
-    assert "EAST-n1 from editor" in labels and "WEST-n2 via gateway" in labels
 
 
 @pytest.mark.parametrize(

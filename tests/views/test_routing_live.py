@@ -33,7 +33,7 @@ from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.watching import Watched, watching
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
-from tests.views.routings import Story, texts, way
+from tests.views.routings import Story, is_taken, texts
 
 # --- from a real server -----------------------------------------------------------------------
 
@@ -178,7 +178,7 @@ def test_a_real_mapping() -> None:
     assert sorted(story.state.rules["A"]["w.x"]) == [("w.v1", 90), ("w.v2", 10)]
     story.check()
     story.state.selection = f"msg/{story.state.messages[0].id}"
-    assert {"90 %", "27 ± 3", "10 %", "3 ± 3"} <= set(texts(story.check()))
+    assert mentions(texts(story.check()), "90 %", "27 ± 3", "10 %", "3 ± 3")
 
 
 @pytest.fixture
@@ -255,7 +255,7 @@ def test_a_real_stream() -> None:
     story = run(go())
     assert mentions(story.words, "orders.new", 1, "audit", "ORDERS")
     assert story.state.received == {"audit": 1}
-    assert way(story.check(), "way/store/ORDERS").width == 3
+    assert is_taken(story.check(), "stream/ORDERS")
 
 
 @pytest.mark.slow

@@ -10,7 +10,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.drawing.scene import Path, walk
 from natslab.runtime.lab import Lab
 from natslab.tape.event import (
     Conn,
@@ -106,24 +105,24 @@ def bridged() -> MultiServerStory:
     return story
 
 
+def steps(scene):
+    return [mark.title for mark in scene.marks if mark.key.startswith("hop/")]
+
+
 def test_routed_message_has_a_line_per_server() -> None:
     story = routed()
     scene = check(routing, story.state)
     assert mentions(snapshotted(routing.describe(story.state)), "orders.new", 3, 4, "audit", "billing")
     assert mentions(texts(scene), "n1", "shop", "n2", "n3", "w3")
-    assert mentions(texts(scene), 3, "audit", "n1", "billing", "n2")
-    ways = [m for m in walk(scene.marks) if m.key.startswith("trace/way")]
-    assert sorted(m.key for m in ways) == ["trace/way1", "trace/way2"]
+    entries = [text for text in steps(scene) if mentions(text, "received")]
+    assert [text.split()[0] for text in entries] == ["n1", "n2", "n3"]
     assert not routing.describe(story.state)[1].startswith("Δ")
 
 
 def test_gateway_and_leafnode_hops_look_different() -> None:
     scene = check(routing, bridged().state)
-    marks = keyed(scene)
-    assert {"⇒ EAST-n2", "⇝ WEST-n1", "⤳ edge1", "⇒ WEST-n2"} <= set(texts(scene))
-    twins = [k for k in marks if k.startswith("trace/way") and k.endswith("/twin")]
-    dashed = [m for k, m in marks.items() if k.startswith("trace/way") and isinstance(m, Path) and m.dash]
-    assert len(twins) == 1 and len(dashed) == 1
+    for server, link in (("EAST-n2", "route"), ("WEST-n1", "gateway"), ("edge1", "leafnode")):
+        assert any(text.startswith(server) and mentions(text, link) for text in steps(scene))
     assert mentions(snapshotted(routing.describe(bridged().state)[1]), "EAST-n1", 4)
 
 
@@ -133,7 +132,7 @@ def test_note_names_servers_that_were_not_reached() -> None:
     check(routing, story.state)
     # Billing subscribes at n2, whose link is cut, so this is not a mismatch between trace and matcher.
     assert mentions(snapshotted(routing.describe(story.state)[1]), "n1", "n2")
-    assert any(mentions(text, "billing", "n2") for text in texts(check(routing, story.state)))
+    assert mentions(keyed(check(routing, story.state))["sub/billing/1/remark"].runs[0][0], "n2")
     story.emit_trace("shop", "lost.x")
     assert mentions(snapshotted(routing.describe(story.state)[1]), "n1")
 
@@ -152,7 +151,8 @@ def test_many_deliveries_of_a_server_are_one_step() -> None:
         story.at(f"c{i}", "n2" if i > 5 else "n1", "x")
     ways = [("n1", "client", f"c{i}") for i in range(6)] + [("n1", "route", "n2")]
     story.emit_trace("shop", "x", *ways, *(("n2", "client", f"c{i}") for i in range(6, 14)))
-    assert mentions(texts(check(routing, story.state)), "→ 6", "→ 8")
+    listed = steps(check(routing, story.state))
+    assert sum(mentions(text, "delivered") for text in listed) == 6 + 5 and mentions(listed[-1], 3)
 
 
 SOME_WAY = st.tuples(

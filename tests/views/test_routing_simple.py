@@ -3,24 +3,22 @@
 from natslab.playback.player import Player
 from natslab.tape.event import Conn
 from natslab.views import routing
-from tests.views.pictures import check_simple, keyed, keys, numbers
-from tests.views.routings import Story, shop
+from tests.views.pictures import PANE_HEIGHT, check_simple, keyed, keys, numbers
+from tests.views.routings import Story, mismatches, shop
 
 
 def draw(story):
     scene = check_simple(routing, story.state)
-    assert scene.height <= 500 and not scene.legend and keys(scene)
+    assert scene.height <= PANE_HEIGHT and not scene.legend and keys(scene)
     return scene
 
 
-def test_copies_fly_to_the_receivers_and_the_mismatched_token_is_underlined():
+def test_copies_fly_to_the_receivers_and_the_mismatched_token_is_marked():
     story = shop()
     story.pub("till", "orders.eu.new")
     scene = draw(story)
-    assert sorted(flight.key.split("/")[-2] for flight in scene.flights) == story.state.last.receivers
-    assert [text for text, classes in keyed(scene)["sub/us-desk/1/subject"].runs if "under" in classes] == [
-        "us"
-    ]
+    assert len(scene.flights) == len(story.state.last.receivers) == 3
+    assert mismatches(scene) == ["paid", "us"]
 
 
 def test_message_is_dropped_only_if_no_stream_stores_it():
@@ -30,13 +28,13 @@ def test_message_is_dropped_only_if_no_stream_stores_it():
         assert [flight.end for flight in draw(story).flights] == [end]
 
 
-def test_receivers_keep_their_rows_among_many_subscriptions():
+def test_many_subscriptions_are_grouped_by_whether_they_got_the_message():
     story = Story()
     for i in range(40):
         story.sub(f"c{i}", "news" if i >= 30 else "other")
     story.pub("editor", "news")
     marks = keyed(draw(story))
-    assert "sub/c30/1" in marks and numbers(marks["sub/more"].title) == {"34", "4"}
+    assert [numbers(marks[f"family/sub/c{i}/1"].title) - {"1"} for i in (0, 30)] == [{"30"}, {"10"}]
 
 
 def test_steps_follow_visible_changes_and_merge_bursts():

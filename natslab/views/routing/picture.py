@@ -5,6 +5,8 @@ from __future__ import annotations
 import itertools
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from natslab._util.text import command, pluralize
 from natslab.drawing import boxes
 from natslab.drawing.boxes import Element, Sheet
@@ -30,6 +32,7 @@ from natslab.views.routing.verdicts import Shown, active_publishers, select_show
 SIMPLE = FLUID = True
 TITLE = "Routing"
 SOURCES = "from the server's message traces"
+_MAX_TOGETHER = 8  # messages whose dots travel at the same time
 _TRUNK, _DOT = 13.0, 7.0  # the line's distance from the left edge of its source, and the radius of a dot
 
 
@@ -56,20 +59,21 @@ def draw(state: State) -> Scene:
     publisher, branches = _draw_cards(state, shown)
     indented = (boxes.pad(each.element, GUTTER * (1 + (each.source != shown.key))) for each in branches)
     drawing = boxes.stack(publisher, *indented, *_draw_remarks(state, shown), gap=7)
-    sections = [draw_trace(state, shown) if state.detail or shown.differs else None]
-    if state.detail:
-        sections += [draw_mappings(state, shown), draw_tree(shown), draw_publishers(state)]
-        hidden = f"Not shown: {pluralize(shown.hidden, 'subscription')} to inboxes or system subjects."
-        sections.append(boxes.pad(boxes.text("hidden", hidden * bool(shown.hidden), "t12 ink3"), top=12))
-    sheet = boxes.lay_out(boxes.stack(drawing, *sections, gap=0), scene.width)
+    sheet = boxes.lay_out(drawing, scene.width)
     scene.height, scene.controls = sheet.bottom + 12, _list_controls(state, shown)
     _connect(scene, shown, sheet, branches)
     scene.marks += sheet.marks
-    if state.detail:
-        scene.legend = _list_legend(shown)
-        scene.controls += list_mapping_controls(state, shown)
+    scene.flights[:0] = _copy_flights(state, shown, scene.flights)
     if state.is_attached:
         build_chart(state).draw(scene, scene.height - 8)
+    sections = [draw_trace(state, shown) if state.detail or shown.differs else None]
+    if state.detail:
+        hidden = f"Not shown: {pluralize(shown.hidden, 'subscription')} to inboxes or system subjects."
+        sections += [draw_mappings(state, shown), draw_tree(shown), draw_publishers(state, shown)]
+        sections.append(boxes.pad(boxes.text("hidden", hidden * bool(shown.hidden), "t12 ink3"), top=12))
+        scene.legend = _list_legend(shown)
+        scene.controls += list_mapping_controls(state, shown)
+    parts.append(scene, *sections)
     return scene
 
 
@@ -95,7 +99,7 @@ def _draw_cards(state: State, shown: Shown) -> tuple[Element, list[_Branch]]:
         )
         branches += list_branches(name, f"stream/{name}")
     if fate := _find_fate(shown):
-        branches.insert(0, _Branch("fate", shown.key, True, boxes.text("fate", fate, parts.NAME)))
+        branches.append(_Branch("fate", shown.key, True, boxes.text("fate", fate, parts.NAME)))
     return cards.draw_publisher(state, shown, grid), branches
 
 
@@ -158,6 +162,29 @@ def _draw_flight(shown: Shown, target: str, points: list[Point], **fields: Any) 
     return Flight(
         key=f"fly/{name}/{target}", d=d, x=x, y=y, r=_DOT, t0=t, t1=t + took, group=shown.key, **fields
     )
+
+
+def _copy_flights(state: State, shown: Shown, flights: list[Flight]) -> list[Flight]:
+    """Return the same flights for the messages that went the same way just before the shown one."""
+    message = shown.message
+    recent = [
+        each
+        for each in state.messages[-_MAX_TOGETHER:]
+        if message and each is not message and 0 <= message.t - each.t < 0.5 and state.now - each.t < 1
+        if (each.subject, each.receivers) == (message.subject, message.receivers)
+    ]
+    return [
+        replace(
+            flight,
+            key=flight.key.replace(flight.message, each.id, 1),
+            group=f"msg/{each.id}",
+            message=each.id,
+            t0=each.t,
+            t1=each.t + each.took,
+        )
+        for each in recent
+        for flight in flights
+    ]
 
 
 def _list_controls(state: State, shown: Shown) -> list[Action]:

@@ -12,14 +12,15 @@ from natslab.views import _parts as parts
 from natslab.views._counts import Count
 from natslab.views._families import group_by_family, widen_pattern
 from natslab.views.routing.state import MAX_CLIENTS, State
+from natslab.views.routing.verdicts import Shown, active_publishers
 
 MAX_CARDS = 8
 
 
-def draw_publishers(state: State) -> Element | None:
-    """Return the section, with the busiest publishers first; None unless there are several."""
+def draw_publishers(state: State, shown: Shown) -> Element | None:
+    """Return the section, with the busiest publishers first; None if it would only repeat the first card."""
     names = sorted(state.shown_publishers, key=natural_key)
-    if len(names) < 2 or state.is_attached:
+    if names in ([], active_publishers(shown)[:1]) or state.is_attached:
         return None
     families = group_by_family(names, 2 if len(names) > MAX_CARDS else len(names) + 1)
     ranked = sorted(families.items(), key=lambda family: -_count_sent(state, family[1]))

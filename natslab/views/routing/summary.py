@@ -350,7 +350,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
     if message.dry and copy:
         copy = f"a copy would be stored in {join_names(stored)}"
     if message.outcome == "refused":
-        return [[(f"The server's error: {sanitize_text(message.error)}", "")]]
+        return [[(f"The server's error: {short_name(message.error, 200)}", "")]]
     shares = [
         [(r.summary, "")] for r in shown_rules(state, message) if r.applied and r.weighted and r.total > 1
     ]
