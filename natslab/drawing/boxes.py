@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple, TypeAlias
 
-from natslab.drawing.pen import label, rect
+from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import MARGIN, TOP, Group, Mark
 from natslab.drawing.text import Run, font_size, isolate, runs_width, sanitize_text, wrap_runs
 
@@ -85,6 +85,13 @@ def place(element: Element, x: float, y: float, width: float) -> Sheet:
     sheet = Sheet(bottom=round(y + block.height, 2))
     block.paint(sheet, x, y, block.height)
     return sheet
+
+
+def put(pen: Pen, element: Element, x: float, y: float, width: float) -> float:
+    """Add an element to a pen's marks as `place` does, for a drawing with coordinates; return its end's y."""
+    sheet = place(element, x, y, width)
+    pen.add(*sheet.marks)
+    return sheet.bottom
 
 
 def text(key: str, content: str | Sequence[Run], classes: str = "t13", align: Align = "start") -> Element:
@@ -208,6 +215,17 @@ def row(
             return _arrange([(block, dx, 0, height) for block, dx in blocks], x - gap)
         placed = [(block, dx, (height - block.height) * _SHARES[align], block.height) for block, dx in blocks]
         return _arrange(placed, x - gap)
+
+    return measure
+
+
+def beside(icon: Element, element: Element, gap: float = 6) -> Element:
+    """Return an element to the right of a small one, with their tops level. They take only what they need."""
+
+    def measure(available: float) -> Block:
+        left = icon(available)
+        right = element(available - left.width - gap)
+        return _arrange([(left, 0, 0, left.height), (right, left.width + gap, 0, right.height)])
 
     return measure
 

@@ -8,16 +8,18 @@ from collections.abc import Iterable
 from typing import Literal, NamedTuple, get_args
 
 from natslab._util.text import format_int
-from natslab.drawing import pen
+from natslab.drawing import boxes, pen
+from natslab.drawing.boxes import Element, Frame
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import sanitize_text, text_width
+from natslab.views import _parts as parts
 from natslab.views._contract import Table
 
 Color = Literal["stored", "flight", "done", "retry", "dead"]
 
 _LEFT, _TOP = 24, 116  # the canvas's origin in the scene
-_ROW_HEIGHT = 26
 _MAX_ROWS = 12
+_MAX_CHARS = 300  # of a label or a tooltip
 _MAX_SHAPES = 500  # more would not fit into a frame of a live view
 _MAX_COORDINATE = 5_000
 
@@ -38,14 +40,15 @@ class Canvas:
 
     Attributes
     ----------
-    width: the available width: 852, or 432 in a narrow pane.
+    width: the available width: 852, or 432 in a narrow pane and in a static picture. A drawing that
+        exceeds the narrow canvas is drawn again on the wide one.
     """
 
     def __init__(self, scene_width: int) -> None:
         self.width = scene_width - 2 * _LEFT
         self._marks: list[Mark] = []
         self._bars: list[_Bar] = []
-        self._bottom = 0.0
+        self._bottom = self._right = 0.0
 
     def bar(self, label: str, value: float, *, text: str | None = None, color: Color = "flight") -> None:
         """Add a row to a bar chart, which is placed below all other shapes and scaled to its largest value.
@@ -66,7 +69,7 @@ class Canvas:
 
     def rect(self, x: float, y: float, width: float, height: float, *, color: Color = "flight") -> None:
         """Draw a filled rectangle with its top left corner at (x, y)."""
-        key, classes = self._reserve(y + height, x, width), f"fill {_check_color(color)}"
+        key, classes = self._reserve(y + height, x + width, x, width), f"fill {_check_color(color)}"
         self._marks.append(pen.rect(key, _LEFT + x, _TOP + y, max(0, width), max(0, height), classes, 2))
 
     def circle(self, x: float, y: float, radius: float, *, color: Color = "flight") -> None:
@@ -76,17 +79,17 @@ class Canvas:
 
     def line(self, x1: float, y1: float, x2: float, y2: float, *, color: Color = "stored") -> None:
         """Draw a straight line from (x1, y1) to (x2, y2)."""
-        key, classes = self._reserve(max(y1, y2), x1, y1, x2, y2), f"edge {_check_color(color)}"
+        key, classes = self._reserve(max(y1, y2), max(x1, x2), x1, y1, x2, y2), f"edge {_check_color(color)}"
         path = f"M{_LEFT + x1:.2f} {_TOP + y1:.2f}L{_LEFT + x2:.2f} {_TOP + y2:.2f}"
         self._marks.append(pen.path(key, path, classes, 1.5))
 
-    def _reserve(self, bottom: float, *coordinates: float) -> str:
-        """Extend the canvas to `bottom`, and return a new shape's key. Raises ValueError beyond limits."""
-        if not all(abs(number) <= _MAX_COORDINATE for number in (bottom, *coordinates)):  # also NaN
+    def _reserve(self, bottom: float, right: float, *coordinates: float) -> str:
+        """Note how far a shape extends, and return its key. Raises ValueError beyond limits."""
+        if not all(abs(number) <= _MAX_COORDINATE for number in (bottom, right, *coordinates)):  # also NaN
             raise ValueError(f"a shape must lie within {_MAX_COORDINATE} pixels of the canvas's corner")
         if len(self._marks) >= _MAX_SHAPES:
             raise ValueError(f"a picture can have at most {_MAX_SHAPES} shapes")
-        self._bottom = max(self._bottom, bottom)
+        self._bottom, self._right = max(self._bottom, bottom), max(self._right, right)
         return f"shape/{len(self._marks)}"
 
     def _finish(self) -> tuple[list[Mark], float]:
@@ -95,13 +98,23 @@ class Canvas:
         label_width = _column_width((bar.label for bar in bars), self.width * 0.35)
         text_room = _column_width((bar.text for bar in bars), self.width * 0.35)
         largest = max((bar.value for bar in bars), default=0) or 1
-        rows = [pen.Pen(key) for key in row_keys(bar.label for bar in bars)]
-        for row, bar in zip(rows, bars, strict=True):
+
+        def draw_bar(key: str, bar: _Bar) -> Element:
             length = max(2, (self.width - label_width - text_room - 24) * (bar.value / largest))
-            row.label("label", 0, 17, bar.label, "t13", max_width=label_width)
-            row.rect("bar", label_width + 14, 4, length, 17, f"fill {bar.color}", 3)
-            row.label("text", label_width + length + 22, 17, bar.text, "t13 ink2 num", max_width=text_room)
-        marks, height = _stack(rows, [f"{bar.label}: {bar.text}" for bar in bars], len(self._bars), top)
+
+            def draw(at: Frame) -> list[Mark]:
+                return [pen.rect(f"{key}/bar", at.left, at.top, length, 17, f"fill {bar.color}", 3)]
+
+            value = boxes.beside(
+                boxes.figure(17, draw, width=length), _draw_text(f"{key}/text", bar.text, "t13 ink2 num"), 8
+            )
+            row = boxes.row(
+                (_draw_text(f"{key}/label", bar.label, "t13"), label_width), (value, None), gap=14
+            )
+            return boxes.group(key, row, title=sanitize_text(f"{bar.label}: {bar.text}"[:_MAX_CHARS]))
+
+        rows = list(map(draw_bar, row_keys(bar.label for bar in bars), bars))
+        marks, height = _stack(rows, len(self._bars) - len(rows), self.width, top)
         return [*self._marks, *marks], height
 
 
@@ -112,17 +125,22 @@ def draw_table(table: Table, total: int, scene_width: int) -> tuple[list[Mark], 
     width, shown = scene_width - 2 * _LEFT, table.rows[:_MAX_ROWS]
     wanted = [_column_width(cells, width) + 24 for cells in zip(table.columns, *shown, strict=True)]
     widths, remaining = [0.0] * len(wanted), float(width)
-    for done, i in enumerate(sorted(range(len(wanted)), key=wanted.__getitem__)):  # cut the widest columns
+    for done, i in enumerate(sorted(range(len(wanted)), key=wanted.__getitem__)):  # wrap the widest columns
         widths[i] = min(wanted[i], remaining / (len(wanted) - done))
         remaining -= widths[i]
-    head, *rows = [pen.Pen(key) for key in ("columns", *table.keys[: len(shown)])]
-    for row, cells in zip((head, *rows), (table.columns, *shown), strict=True):
-        for i, cell in enumerate(cells):
-            classes = "t12 ink3" if row is head else "t13"
-            row.label(str(i), sum(widths[:i]), 17, cell, classes, max_width=max(1, widths[i] - 12))
-        row.path("rule", f"M0 {_ROW_HEIGHT - 1}H{width}", "edge hair")
-    marks, height = _stack(rows, [", ".join(cells) for cells in shown], total, _TOP + _ROW_HEIGHT)
-    return [head.group(x=_LEFT, y=_TOP), *marks], height
+
+    def draw_row(key: str, cells: list[str], classes: str, title: str) -> Element:
+        texts = [
+            (boxes.pad(_draw_text(f"{key}/{i}", cell, classes), right=12), widths[i])
+            for i, cell in enumerate(cells)
+        ]
+        row = boxes.stack(boxes.row(*texts, gap=0, align="start"), parts.rule(f"{key}/rule"))
+        return boxes.group(key, row, title=sanitize_text(title[:_MAX_CHARS]))
+
+    rows = [
+        draw_row(key, cells, "t13", ", ".join(cells)) for key, cells in zip(table.keys, shown, strict=False)
+    ]
+    return _stack([draw_row("columns", table.columns, "t12 ink3", ""), *rows], total - len(rows), width, _TOP)
 
 
 def row_keys(labels: Iterable[str]) -> list[str]:
@@ -136,22 +154,22 @@ def row_keys(labels: Iterable[str]) -> list[str]:
     return keys
 
 
-def _stack(rows: list[pen.Pen], titles: list[str], total: int, top: float) -> tuple[list[Mark], float]:
-    """Return the rows one below the other, with a count of those up to `total`, and the scene's height."""
-    marks: list[Mark] = [
-        row.group(sanitize_text(title[:300]), x=_LEFT, y=top + i * _ROW_HEIGHT)
-        for i, (row, title) in enumerate(zip(rows, titles, strict=True))
-    ]
-    bottom = top + len(rows) * _ROW_HEIGHT
-    if total > len(rows):
-        marks.append(pen.label("more", _LEFT, bottom + 17, f"and {total - len(rows):,} more", "t12 ink3"))
-        bottom += _ROW_HEIGHT
-    return marks, bottom + 14
+def _draw_text(key: str, text: str, classes: str) -> Element:
+    return boxes.text(key, text[:_MAX_CHARS], classes)
+
+
+def _stack(rows: list[Element], omitted: int, width: float, top: float) -> tuple[list[Mark], float]:
+    """Return the rows one below the other, with a count of the `omitted` ones, and the scene's height."""
+    more = boxes.text("more", f"and {omitted:,} more" * bool(omitted), "t12 ink3")
+    sheet = boxes.place(boxes.stack(*rows, more, gap=6), _LEFT, top, width)
+    return sheet.marks, sheet.bottom + 14
 
 
 def _column_width(texts: Iterable[str], limit: float) -> float:
     """Return the pixels that the widest text needs, from 1 up to `limit`."""
-    return min(limit, max((text_width(sanitize_text(text[:300]), "t13") for text in texts), default=0) + 1)
+    return min(
+        limit, max((text_width(sanitize_text(text[:_MAX_CHARS]), "t13") for text in texts), default=0) + 1
+    )
 
 
 def _check_color(color: str) -> str:

@@ -12,7 +12,7 @@ import msgspec
 from natslab._util import notices
 from natslab._util.plugins import LATER_VIEWS, LIST_COMMAND, TRACEBACK_HINT, VIEWS, Failure, Guard
 from natslab._util.text import join_names
-from natslab.drawing.scene import Scene
+from natslab.drawing.scene import WIDTH, Scene
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.extend._canvas import Canvas, draw_table, row_keys
 from natslab.extend._registration import Registration
@@ -255,13 +255,14 @@ class AddedView:
             scene.marks, scene.height = draw_table(table, total, state.width)
         else:
             state.own.draw(canvas := Canvas(state.width))
+            if canvas._right > canvas.width + 1 and state.width < WIDTH:
+                scene.width = WIDTH
+                state.own.draw(canvas := Canvas(WIDTH))
             scene.marks, scene.height = canvas._finish()
         return scene
 
     def _blank_scene(self, state: _State, summary: tuple[str, str]) -> Scene:
-        scene = views.blank_scene(state, self._name, self.TITLE, self.SOURCES, *summary)
-        scene.width = state.width
-        return scene
+        return views.blank_scene(state, self._name, self.TITLE, self.SOURCES, *summary)
 
 
 def _describe_failure(failure: Failure) -> tuple[str, str]:

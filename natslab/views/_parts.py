@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from natslab.drawing import boxes
-from natslab.drawing.boxes import Block, Element, Frame
+from natslab.drawing.boxes import Element, Frame
 from natslab.drawing.layout import Point, simplify_polyline
 from natslab.drawing.pen import Pen, circle, path, rect
 from natslab.drawing.scene import Action, Mark, Scene
@@ -114,15 +114,8 @@ def tally(key: str, entries: Iterable[tuple[str, str]]) -> Element:
 
     def explain(entry_key: str, colour: str, text: str) -> Element:
         paint = {"stored": "edge stored base-panel2", "ghost": "ghost"}.get(colour, f"fill {colour}")
-        swatch = boxes.figure(17, lambda at: [circle(f"{entry_key}/o", at.x, at.y, 4.5, paint)])
-        label = boxes.text(entry_key, text, "t12")
-
-        def measure(available: float) -> Block:
-            return boxes.row((swatch, 9), (label, label(available - 15).width), gap=6, align="start")(
-                available
-            )
-
-        return measure
+        swatch = boxes.figure(17, lambda at: [circle(f"{entry_key}/o", at.x, at.y, 4.5, paint)], width=9)
+        return boxes.beside(swatch, boxes.text(entry_key, text, "t12"))
 
     return boxes.wrap(*(explain(f"{key}/{i}", *entry) for i, entry in enumerate(entries)), gap=16, line_gap=2)
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from natslab.drawing.pen import Pen, label
+from natslab.drawing import boxes
+from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Scene
 
 LEFT = 24  # left margin in pixels
@@ -22,16 +23,16 @@ def draw_slot(pen: Pen, name: str, x: float, y: float, seq: int, frame: str = KE
         pen.rect(f"{name}/level", x + 2.5, y + 10.5 - height, SLOT_WIDTH - 5, height, "line fill later", 3.5)
     number = str(seq or "?") if seq < 1000 else f"…{seq % 100:02}"
     ink = " ink3" if frame == GONE else ""
-    pen.label(
-        f"{name}/seq", x + SLOT_WIDTH / 2, y + 4, number, f"{'t12' if seq < 100 else 't11'} num middle{ink}"
-    )
+    pen.label(f"{name}/seq", x + SLOT_WIDTH / 2, y + 4, number, f"t12 num middle{ink}")
 
 
 def draw_omission(scene: Scene, what: str) -> None:
     """Extend a finished scene by a line that says `what` its simple level leaves out."""
-    text, max_width = f"“More detail” shows {what}.", scene.width - 2 * LEFT
-    scene.marks.append(label("omission", LEFT, scene.height + 8, text, "t11 ink3", max_width=max_width))
-    scene.height += 18
+    sheet = boxes.lay_out(
+        boxes.text("omission", f"“More detail” shows {what}.", "t12 ink3"), scene.width, scene.height - 4
+    )
+    scene.marks += sheet.marks
+    scene.height = sheet.bottom + 5
 
 
 def draw_caption(

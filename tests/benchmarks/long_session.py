@@ -54,7 +54,7 @@ def _measure(name: str) -> dict[str, Any]:
         lab.run("stream add ORDERS --subjects orders.* --replicas 3 --defaults")
         view = lab.view(name)
         frames = view.frames(lambda message: replies.put(message) if message["op"] == "steps" else None)
-        frames.receive({"op": "hello", "simple": True, "narrow": True})
+        frames.receive({"op": "hello", "simple": True, "width": 540})
 
         def replay() -> tuple[float, float]:
             view.describe()

@@ -10,12 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.drawing import glyphs
+from natslab.drawing.attributes import stylesheet
 from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import LEGEND_HEIGHT, legend_height, legend_marks
 from natslab.drawing.pen import label
 from natslab.drawing.scene import (
+    HEAD,
     NARROW,
-    RISE,
+    TOP,
     Action,
     Circle,
     Flight,
@@ -29,7 +31,7 @@ from natslab.drawing.scene import (
     walk,
 )
 from natslab.drawing.shapes import arrow_head, path_points, points_path
-from natslab.drawing.svg import limit_height, to_svg, unknown_classes
+from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.drawing.text import fit, preview_payload, shorten, text_width, wrap_runs
 from tests.kit.seeded import seeded
 from tests.views.pictures import assert_legible
@@ -93,11 +95,11 @@ def test_unknown_css_classes_are_detected() -> None:
 
 
 def test_text_is_cut_with_an_ellipsis_and_fits() -> None:
-    for classes in ("t11", "t12 mono", "t14 w6"):
+    for classes in ("t12", "t12 mono", "t14 w6"):
         for width in (20, 60, 200):
             cut = shorten("a.very.long.subject.that.does.not.fit.anywhere.at.all", width, classes)
             assert text_width(cut, classes) <= width or len(cut) <= 2
-    assert shorten("short", 200, "t11") == "short"
+    assert shorten("short", 200, "t12") == "short"
     assert fit("w2", 18, "t12").strip("\u2068\u2069") == "w2", "w… would be wider"
 
 
@@ -164,7 +166,7 @@ def test_narrow_scene_extends_upwards_and_wraps_legend() -> None:
     assert legend_height(legend) > LEGEND_HEIGHT
     root = ET.fromstring(to_svg(scene))
     x, y, w, h = (float(v) for v in root.attrib["viewBox"].split())
-    assert (x, y, w) == (0, -RISE, NARROW)
+    assert (x, y, w) == (0, lay_out_headline(scene, is_static=True)[1] - HEAD, NARROW)
     assert y + h == scene.height + legend_height(legend)
     assert_legible(scene)
 
@@ -175,8 +177,10 @@ def test_a_long_headline_stays_above_a_narrow_picture() -> None:
     scene.note = [("word " * 30, "")]
     scene.marks = [label("first", 24, 128, "Meta group", "t14 w6")]
     assert_legible(scene)
-    told = [m for m in lay_out_headline(scene)[0] if isinstance(m, Group)]
-    assert [(m.key, len(m.marks)) for m in told] == [("sentence", 2), ("note", 2)]
+    groups, top = lay_out_headline(scene)
+    for group, runs in zip(groups, (scene.sentence, scene.note), strict=True):
+        assert "".join(text for line in group.marks for text, _ in line.runs) == runs[0][0]
+        assert top < group.y + group.marks[-1].y < TOP
 
 
 def test_read_only_marks_keep_only_commands_that_change_nothing() -> None:
@@ -219,9 +223,30 @@ def test_a_binary_payload_is_shown_as_its_size() -> None:
     assert preview_payload(bytes(range(8)), 8).startswith("8 ")
 
 
-def test_tall_picture_is_scaled_down_in_proportion() -> None:
-    svg = to_svg(sample())
-    before, after = ET.fromstring(svg).attrib, ET.fromstring(limit_height(svg, 100)).attrib
-    assert (after["height"], after["viewBox"]) == ("100", before["viewBox"])
-    assert float(after["width"]) == pytest.approx(900 * 100 / float(before["height"]), abs=0.1)
-    assert limit_height(svg) == svg
+def test_a_subject_wraps_after_a_dot_and_a_number_stays_whole() -> None:
+    def wrap(text, width):
+        return ["".join(part for part, _ in line) for line in wrap_runs([(text, "t12 mono")], width, 9)]
+
+    assert wrap("acme.payments-eu.germany", 150) == ["acme.payments-eu.", "germany"]
+    assert wrap("to payments-reconciliation", 120) == ["to payments-", "reconciliation"]
+    assert wrap("it got 10 000 more", 80) == ["it got ", "10 000 ", "more"]
+    assert wrap("e\u0301" * 4, 30) == ["e\u0301" * 2] * 2
+
+
+@pytest.mark.parametrize("theme", ["", "dark"])
+def test_attributes_alone_give_marks_their_colours_and_type(theme: str) -> None:
+    scene = sample()
+    inside = [Circle(key="dot", x=5, y=5, r=4, classes="fill"), label("in", 5, 9, "7", "t12 w6 on middle")]
+    scene.marks.append(Group(key="acked", classes="done", marks=inside))
+    marks = {e.get("data-key"): e for e in ET.fromstring(to_svg(scene, theme=theme)).iter()}
+    block = stylesheet().partition(".natslab.dark {" if theme else ".natslab {")[2].partition("}")[0]
+    colours = dict(re.findall(r"--([\w-]+): (#\w+)", block))
+    assert (marks["a"].get("fill"), marks["a"].get("stroke")) == (colours["ground"], colours["flight"])
+    assert (marks["p"].get("fill"), marks["dot"].get("fill")) == ("none", colours["done"])
+    run = marks["in"][0]
+    assert (run.get("fill"), run.get("font-size"), run.get("font-weight")) == (
+        colours["on-done"],
+        "12",
+        "600",
+    )
+    assert marks["in"].get("text-anchor") == "middle"

@@ -16,7 +16,7 @@ import pytest
 from msgspec.structs import replace
 
 from natslab._util import kernel_load
-from natslab.drawing.scene import NARROW, WIDTH, Legend, Scene
+from natslab.drawing.scene import MIN_WIDTH, NARROW, WIDTH, Legend, Scene
 from natslab.loop import loop
 from natslab.playback import stage_protocol
 from natslab.playback.player import Player
@@ -307,7 +307,7 @@ def test_view_waits_while_all_its_renderers_are_off_screen(wire, wait_for, monke
 @pytest.mark.parametrize(
     "request_frame",
     [
-        lambda clock: clock.frames._handle({"op": "hello", "narrow": True}),
+        lambda clock: clock.frames._handle({"op": "hello", "width": NARROW}),
         lambda clock: clock.frames._handle({"op": "table", "open": True}),
         lambda clock: clock.tape.cursor.select("sub/w1/1"),
         lambda clock: clock.tape.cursor.seek(1),
@@ -419,28 +419,25 @@ def test_sent_timeline_is_not_changed_by_later_events() -> None:
     tape.close()
 
 
-def test_scene_width_follows_the_renderer(wait_for: Callable[..., float]) -> None:
+@pytest.mark.parametrize(
+    ("view", "widths"), [("routing", [WIDTH, 540, MIN_WIDTH]), ("objects", [WIDTH, NARROW, NARROW])]
+)
+def test_scene_width_follows_the_renderer(wait_for: Callable[..., float], view, widths) -> None:
     tape = Tape()
-    for known in (True, False):
-        player, got = Player(tape, "raft"), list[dict[str, Any]]()
-        if not known:
-            wide = Scene(view="raft", title="RAFT", height=200)
-            player.view = SimpleNamespace(draw=lambda state, wide=wide: wide, fold=None)
-        frames = FrameSender(player, got.append)
-        for hello, narrow in (({}, False), ({"narrow": True}, True), ({}, False)):
-            del got[:]
-            frames.receive({"op": "hello", **hello})
-            wait_for(lambda got=got: any(f["op"] == "scene" for f in got))
-            scene = next(f["scene"] for f in got if f["op"] == "scene")
-            assert scene.get("width", WIDTH) == (NARROW if narrow and known else WIDTH)
-            assert ("top" in scene) is (narrow and known)
-        assert player.at().width == WIDTH, "the room is one person's, and not of the state"
-        assert player.scene().width == WIDTH
-        frames.close()
+    player, got = Player(tape, view), list[dict[str, Any]]()
+    frames = FrameSender(player, got.append)
+    for available, expected in zip((5000, 540, 1), widths, strict=True):
+        del got[:]
+        frames.receive({"op": "hello", "width": available})
+        wait_for(lambda: any(f["op"] == "scene" for f in got))
+        assert next(f["scene"] for f in got if f["op"] == "scene")["width"] == expected
+    assert player.at().width == WIDTH, "the width belongs to a renderer, and not to the state"
+    assert player.scene().width == WIDTH
+    frames.close()
     tape.close()
 
 
-def test_scene_width_follows_the_widest_renderer(wait_for: Callable[..., float]) -> None:
+def test_scene_width_follows_the_narrowest_renderer(wait_for: Callable[..., float]) -> None:
     tape = Tape()
     got: list[dict[str, Any]] = []
     frames = FrameSender(Player(tape, "raft"), got.append)
@@ -451,21 +448,21 @@ def test_scene_width_follows_the_widest_renderer(wait_for: Callable[..., float])
         del got[:]
         return found
 
-    frames.receive({"op": "hello", "stage": "phone", "narrow": True})
-    assert width() == NARROW
     frames.receive({"op": "hello", "stage": "projector"})
     assert width() == WIDTH
-    frames.receive({"op": "hello", "stage": "phone", "narrow": True})
-    assert width() == WIDTH, "nobody's picture becomes narrow because somebody else's window is"
-    frames.receive({"op": "table", "stage": "projector", "open": True})
-    wait_for(lambda: any(f["op"] == "table" for f in got))
-    frames.receive({"op": "bye", "stage": "projector"})
+    frames.receive({"op": "hello", "stage": "pane", "width": NARROW})
     assert width() == NARROW
+    frames.receive({"op": "hello", "stage": "projector"})
+    assert width() == NARROW, "a picture can be enlarged, but not scaled down"
+    frames.receive({"op": "table", "stage": "pane", "open": True})
+    wait_for(lambda: any(f["op"] == "table" for f in got))
+    frames.receive({"op": "bye", "stage": "pane"})
+    assert width() == WIDTH
     tape.append(Sub(client="w1", sid=1, subject="orders.*"))
     wait_for(lambda: any(f["op"] == "track" for f in got))
     assert not any(f["op"] == "table" for f in got)
     # Drawing stops when the last renderer leaves, and resumes when one returns.
-    frames.receive({"op": "bye", "stage": "phone"})
+    frames.receive({"op": "bye", "stage": "projector"})
     wait_for(lambda: not frames.is_open)
     del got[:]
     frames.receive({"op": "hello", "stage": "phone"})

@@ -95,7 +95,7 @@ def test_streams_with_problems_come_first():
 
 def test_rows_beyond_the_picture_and_the_table_are_counted():
     replay = report(counters("stream"), *(stream(f"A.S{n}", bytes=n) for n in range(103)))
-    assert mentions(replay.check(103)["more/0"].runs[0][0], 93)
+    assert mentions(replay.check(103)["more"].runs[0][0], 93)
     assert len(replay.rows) == 101 and mentions(replay.rows[0][-1], 3)
 
 

@@ -116,5 +116,5 @@ def test_users_with_faults_are_shown_among_many(operator: dict[str, str] | None)
         Snap(what="trust", data={"operator": operator, "accounts": accounts, "users": [*users, broken]}),
     )
     check(trust, state)
-    assert broken["fault"]["why"] in trust.describe(state)[0]
+    assert broken["fault"]["label"] in trust.describe(state)[0]
     assert mentions(snapshotted(trust.table(state).rows[-1][-1]), 3, 39)

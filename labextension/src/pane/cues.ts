@@ -23,13 +23,13 @@ function hasTag({ metadata }: ICell, tag: string): boolean {
 
 /** Return whether a picture's cell asks for the detailed level. */
 export function asksForDetail(cell: ICell): boolean {
-  return hasTag(cell, 'more-detail');
+  return hasTag(cell, 'more-detail') || / --detail\b/.test(COMMAND.exec(sourceOf(cell))?.[1] ?? '');
 }
 
 /** Return the view that the arguments of a `picture` command name, as a list of at most one. */
 function parseCue(cell: ICell, args = ''): Cue[] {
   const words = splitWords(args).words.map(({ text }) => text);
-  const [view, ...filters] = words.filter((word, i) => !word.startsWith('-') && words[i - 1] !== '--dock');
+  const [view, ...filters] = words.filter((word, i) => !word.startsWith('-') && !['--dock', '--width'].includes(words[i - 1]));
   // Only the kernel knows the value of a Python expression.
   const known = filters.some(word => word.includes('{=')) ? [] : filters;
   return /^[\w-]+$/.test(view ?? '') ? [{ view, of: known, detail: asksForDetail(cell) }] : [];

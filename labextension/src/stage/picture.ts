@@ -93,6 +93,15 @@ export class Picture {
     }
   }
 
+  /** If the picture scrolls, bring the first section below its drawing into the upper two thirds. */
+  revealFirstSection(): void {
+    const frame = this.svg.parentElement;
+    const rule = this.world.querySelector(':scope > g > [data-key$="/rule"]');
+    if (frame && rule) {
+      frame.scrollTop += Math.max(0, rule.getBoundingClientRect().top - frame.getBoundingClientRect().top - 0.6 * frame.clientHeight);
+    }
+  }
+
   /** Replace all marks. */
   setMarks(marks: Mark[]): void {
     this.marks.replace(marks);

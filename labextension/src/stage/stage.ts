@@ -61,6 +61,7 @@ export class Stage {
   private cursor: Cursor | null = null;
   private newest = 0; // the newest event shown since the view was last live
   private rewound = false;
+  private awaitsDetail = false; // the next scene has sections that the user has just asked for
   private onScreen = true;
   private mostlyVisible = true;
   private sizing: Sizing;
@@ -199,7 +200,10 @@ export class Stage {
     };
     pane.requireDetail(this.model.get('detail') === true);
     setLayout();
+    let wasDetailed = pane.detail;
     pane.onLevelChange = () => {
+      this.awaitsDetail = pane.detail && !wasDetailed;
+      wasDetailed = pane.detail;
       if (pane.showsTimeline) {
         steps.end();
       }
@@ -272,6 +276,10 @@ export class Stage {
       this.resize();
     }
     this.refresh();
+    if (this.awaitsDetail) {
+      this.awaitsDetail = false;
+      this.picture.revealFirstSection();
+    }
     this.picture.skipTransitions = false;
   }
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,7 @@ from natslab._util.varying import FILE_VARIABLE
 from natslab.course.authoring import kernels, nbval_marks, rules
 from natslab.course.authoring.boundaries import announce_experiments
 from natslab.course.lessons import editions, marks
+from natslab.course.lessons.notebook_file import tags_of
 from natslab.errors import CommandError
 from natslab.playback import card, view
 
@@ -73,7 +75,13 @@ def run_lesson(path: Path, timeout: int = 60, env: dict[str, str] | None = None)
     fails. `env` adds to the kernel's environment.
     """
     notebook = rules.read_lesson(path)
+    # Only a front end reads a cell's tags, so the kernel gets this one as a flag.
+    detailed = [(cell, cell.source) for cell in notebook.cells if "more-detail" in tags_of(cell)]
+    for cell, source in detailed:
+        cell.source = re.sub(r"(?m)^%natslab picture (?!.*--film)", r"\g<0>--detail ", source)
     run_cells(path.name, notebook, timeout, env={FILE_VARIABLE: ""} | (env or {}))
+    for cell, source in detailed:
+        cell.source = source
     notebook.metadata.update(KERNEL_METADATA)
     notebook.metadata.pop("widgets", None)
     for key in ("ran", "lesson"):

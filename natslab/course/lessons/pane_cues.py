@@ -40,10 +40,11 @@ def find_cue(notebook: dict[str, Any], index: int) -> Cue | None:
     if not arguments or "{" in arguments or "--latest" in arguments:
         return None
     try:
-        view, *filters = (word for word in shlex.split(arguments) if not word.startswith("-"))
+        words = shlex.split(re.sub(r"--(?:dock|width) +\S+", "", arguments))
+        view, *filters = (word for word in words if not word.startswith("-"))
     except ValueError:
         return None
-    return Cue(view, tuple(filters), "more-detail" in tags_of(cell))
+    return Cue(view, tuple(filters), "more-detail" in tags_of(cell) or "--detail" in words)
 
 
 def _read_picture(cell: dict[str, Any]) -> str:

@@ -8,12 +8,13 @@ For lessons:
 
 from natslab.views._faults import keeps_headline
 from natslab.views.accounts.fold import fold
-from natslab.views.accounts.picture import SOURCES, TITLE, draw
+from natslab.views.accounts.picture import FLUID, SOURCES, TITLE, draw
 from natslab.views.accounts.state import State, start
 from natslab.views.accounts.summary import DESCRIBES_STATE, concerns, describe, table
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "SOURCES",
     "TITLE",
     "State",

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from string import ascii_uppercase
+
 from natslab._util.text import command, format_elapsed
+from natslab.drawing import boxes
 from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
-from natslab.drawing.text import text_width
+from natslab.drawing.text import sanitize_text, text_width
 from natslab.views._contract import blank_scene
 from natslab.views.alerts import summary
 from natslab.views.alerts.state import Row, State
@@ -17,6 +20,7 @@ SIMPLE = True  # the rows are closer together, so that all rules fit
 
 HEAD, ROW, GAP = 136, 30, 10
 SIMPLE_ROW = 25
+NAME_WIDTH = 140
 PEAK = 160  # px from the right edge to the end of the peak column
 LIMIT = 15  # px from a row's baseline up to its threshold line
 _VALUE, _THRESHOLD = "edge ink2", "edge ink3 dots"
@@ -31,7 +35,7 @@ class _Axis:
 
     def __init__(self, state: State) -> None:
         self.wide = state.width == WIDTH
-        self.left, self.right = (212, 644) if self.wide else (168, 350)
+        self.left, self.right = (228, 644) if self.wide else (168, 350)
         self.edge = state.width - 24
         start = min((each.began for row in state.rows.values() for each in row.episodes), default=state.first)
         active = (fault.began for fault in state.faults if fault.began <= start <= (fault.ended or start))
@@ -50,17 +54,24 @@ def draw(state: State) -> Scene:
     Without rules it has only the headline and a button that starts them.
     """
     scene = blank_scene(state, "alerts", TITLE, SOURCES, *summary.describe(state))
-    scene.width = state.width
     if not state.rows:
         scene.controls = [Action("natslab metrics", "Start the alert rules", reads=True)]
         return scene
     axis = _Axis(state)
     pitch, gap = (ROW, GAP) if state.detail else (SIMPLE_ROW, 0)
-    baselines = [HEAD + 42 + pitch * i + gap * (i // 4) for i in range(len(state.rows))]
+    baselines, y = [], HEAD + 42.0 - pitch
+    for i, row in enumerate(state.rows.values()):
+        y += max(pitch, _draw_name(row)(NAME_WIDTH).height + 4) + gap * (i and not i % 4)
+        baselines.append(y)
     bottom = baselines[-1] + 14
-    scene.marks += [*_draw_faults(state, axis, bottom), *_draw_frame(state, axis, bottom)]
+    faults, notes = _draw_faults(state, axis, bottom)
+    scene.marks += [*faults, *_draw_frame(state, axis, bottom)]
     scene.marks += [_draw_rule(row, axis, y) for row, y in zip(state.rows.values(), baselines, strict=True)]
-    scene.height = bottom + 30
+    pace = f"The rules run at {state.speed:g}× speed." * (state.speed != 1)
+    below = boxes.wrap(*notes, boxes.text("board/pace", pace, "t12 ink3"), gap=16, line_gap=0)
+    sheet = boxes.lay_out(below, state.width, bottom + 26)
+    scene.marks += sheet.marks
+    scene.height = sheet.bottom + 6
     scene.legend = [
         Legend(
             "retry fill",
@@ -82,27 +93,28 @@ def draw(state: State) -> Scene:
 def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     """Return the column headings, the "now" line and the labels of the time axis."""
     pen = Pen("board")
-    pen.label("rule", 24, HEAD, "rule", "t11 ink3")
-    pen.label("after", axis.edge - (60 if axis.wide else 0), HEAD, "fired after", "t11 ink3 end")
+    pen.label("rule", 24, HEAD, "rule", "t12 ink3")
+    pen.label("after", axis.edge - (60 if axis.wide else 0), HEAD, "fired after", "t12 ink3 end")
     if axis.wide:
-        pen.label("peak", axis.edge - PEAK, HEAD, "peak", "t11 ink3 end")
-        pen.label("above", axis.left - 12, HEAD, "threshold", "t11 ink3 end")
-        pen.label("for", axis.edge, HEAD, "lasted", "t11 ink3 end")
+        pen.label("peak", axis.edge - PEAK, HEAD, "peak", "t12 ink3 end")
+        pen.label("above", axis.left - 12, HEAD, "threshold", "t12 ink3 end")
+        pen.label("for", axis.edge, HEAD, "lasted", "t12 ink3 end")
     pen.path("now", f"M{axis.right} {HEAD + 10}V{bottom}", "edge ink", 2)
     seconds = axis.last - axis.first
     span = f"{format_elapsed(seconds)} ago" if seconds >= 0.05 else "just started"
-    pen.label("span", axis.left, bottom + 18, span, "t11 ink3")
-    pen.label("end", axis.right, bottom + 18, "now", "t11 ink3 middle")
-    if state.speed != 1:
-        pace = f"rules at {state.speed:g}× speed"
-        pen.label("pace", 24, bottom + 18, pace, "t11 ink3", max_width=axis.left - 32)
+    pen.label("span", axis.left, bottom + 18, span, "t12 ink3")
+    pen.label("end", axis.right, bottom + 18, "now", "t12 ink3 middle")
     return pen.marks
 
 
-def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
-    """Return a labelled line for each fault, and a band for as long as it is known to have lasted."""
+def _draw_faults(state: State, axis: _Axis, bottom: float) -> tuple[list[Mark], list[boxes.Element]]:
+    """Return a labelled line for each fault, and a band for as long as it is known to have lasted.
+
+    A label without room becomes a letter, which the second result explains.
+    """
     marks: list[Mark] = []
-    starts = [*(axis.x(fault.began) for fault in state.faults), axis.right + 24]
+    notes: list[boxes.Element] = []
+    starts = [*(axis.x(fault.began) for fault in state.faults), axis.right + 20]
     for i, fault in enumerate(state.faults):
         if fault.ended is not None and fault.ended < axis.first:
             continue
@@ -110,19 +122,30 @@ def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
         if fault.of:
             pen.rect("band", x, HEAD + 10, max(0, axis.x(fault.ended) - x), bottom - HEAD - 10, "fill panel")
         pen.path("line", f"M{x} {HEAD + 10}V{bottom}", "edge ink2", 1.5)
-        if (max_width := min(starts[i + 1 :]) - x - 8) >= 30:
-            pen.label("words", x, HEAD, fault.words, "t11 w6", max_width=max_width)
+        room, words = min(starts[i + 1 :]) - x - 6, sanitize_text(fault.words)
+        if text_width(words, "t12 w6") <= room:
+            pen.label("words", x, HEAD, words, "t12 w6")
+        elif room >= 8 and len(notes) < len(ascii_uppercase):
+            letter = ascii_uppercase[len(notes)]
+            pen.label("words", x, HEAD, letter, "t12 w6")
+            notes.append(boxes.text(f"{pen.key}/note", [(f"{letter} ", "t12 w6"), (words, "t12")]))
         marks.append(pen.group(fault.words))
-    return marks
+    return marks, notes
+
+
+def _draw_name(row: Row) -> boxes.Element:
+    return boxes.text(
+        f"rule/{row.reading.name}/name", row.reading.name, "t12 w6" if row.alerts else "t12 ink2"
+    )
 
 
 def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
     """Return one rule's row: its name, threshold, value curve, pending and firing periods, and timings."""
     rule = row.reading
     pen, threshold = Pen(f"rule/{rule.name}"), summary.format_value(rule, rule.threshold)
-    pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", max_width=140)
+    boxes.put(pen, name := _draw_name(row), 24, -name(NAME_WIDTH).height, NAME_WIDTH)
     if axis.wide:
-        pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", max_width=50)
+        pen.label("above", axis.left - 12, -4, threshold, "t12 ink3 num end", max_width=54)
     pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", _THRESHOLD)
     points = row.points[max(0, sum(t <= axis.first for t, _ in row.points) - 1) :]
     # Steps, because a slope would begin before the change.

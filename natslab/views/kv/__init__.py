@@ -16,13 +16,14 @@ For lessons:
 
 from natslab.views.kv.fold import fold
 from natslab.views.kv.graph import dot
-from natslab.views.kv.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.kv.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, start
 from natslab.views.kv.steps import DESCRIBES_STATE, NARRATED, concerns, keeps_headline
 from natslab.views.kv.summary import describe, table
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",

@@ -5,10 +5,12 @@ from __future__ import annotations
 import math
 
 from natslab._util.text import command, format_elapsed, format_int, pluralize
+from natslab.drawing import boxes
 from natslab.drawing.glyphs import pips
 from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
-from natslab.drawing.text import fit, sanitize_text, short_name, shorten, text_width
+from natslab.drawing.scene import NARROW, RECENTLY, Action, Flight, Legend, Scene
+from natslab.drawing.text import fit, sanitize_text, short_name, text_width
+from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
 from natslab.views.kv import icons
 from natslab.views.kv.plan import (
@@ -43,6 +45,7 @@ from natslab.views.kv.summary import (
 TITLE = "Key-value"
 SOURCES = "from the bucket's stream and PubAcks"
 SIMPLE = True  # stopped watchers are left out
+FLUID = True
 TOP = 122.0  # y of the first section
 #: The label under removed revisions, by reason.
 REASON_LABELS = {reason: reason for reason in REMOVAL_TEXTS} | {"history": "history limit"}
@@ -52,7 +55,6 @@ def draw(state: State) -> Scene:
     """Return the scene: a section per bucket with its keys, values, conditional writes and watchers."""
     sentence, note = describe(state)
     scene = blank_scene(state, "kv", TITLE, SOURCES, sentence, note)
-    scene.width = state.width
     if not state.buckets:
         return scene
     sections, others = split_buckets(state)
@@ -64,9 +66,10 @@ def draw(state: State) -> Scene:
         y = section.bottom + 18
     for bucket in others:
         text = "deleted" if bucket.gone < math.inf else format_keys(bucket)
-        runs = [(short_name(bucket.name), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
-        scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
-        y += 24
+        runs = [(bucket.name, "t13 w6"), (f"  {text}", "t12 ink3")]
+        sheet = boxes.lay_out(boxes.text(f"bucket/{bucket.name}", runs), scene.width, y - 8)
+        scene.marks += sheet.marks
+        y = sheet.bottom + 14
     scene.height = y + 2
     scene.legend = _build_legend(state, sections)
     scene.controls = _build_controls(state)
@@ -130,20 +133,18 @@ class _Section:
         self.top = top
         self.pen = Pen()
         self.flights: list[Flight] = []
-        self.lane_ys: dict[str, float] = {}
         self.bottom = self._draw()
 
     def _draw(self) -> float:
         """Draw the bucket's title, key lanes and watchers, and return the y below them.
 
-        Also fill `lane_ys`, and `flights` with recent deliveries.
+        Also fill `flights` with recent deliveries.
         """
         self.draw_title()
         y = self.top + FIRST
         if self.plan.keys:
             self.draw_headings()
             for key in self.plan.keys:
-                self.lane_ys[key.name] = y
                 y = self.draw_lane(key, y)
             y += BOARD - LANE + 18
             if self.plan.rest:
@@ -156,18 +157,21 @@ class _Section:
         return y
 
     def draw_title(self) -> None:
-        """Draw the bucket's name and retention settings, with its key count and revision on the right."""
+        """Draw the bucket's name and retention settings, with its key count and revision on the right.
+
+        A title of several lines moves `top` down.
+        """
         bucket = self.bucket
         gone = bucket.gone < math.inf
         pen, keys = Pen(f"bucket/{bucket.name}"), bucket.count_keys()
         counts = f"{format_keys(bucket)} · revision {format_int(bucket.rev)}"
-        text = f"\u2002{'deleted' if gone else format_settings(bucket)}"
-        max_width = self.plan.at.end - NAMES - text_width(counts, "t12") - 24
-        name = fit(bucket.name, max(60, max_width - text_width(text, "t12")), "t14 w6")
-        text = shorten(text, max(20, max_width - text_width(name, "t14 w6")), "t12")
-        runs = [(name, "t14 ink3 strike" if gone else "t14 w6"), (text, "t12 ink3")]
-        pen.label("name", NAMES, self.top + 14, runs)
-        pen.label("facts", self.plan.at.end, self.top + 14, counts, "t12 ink3 end num")
+        name = boxes.text(f"{pen.key}/name", bucket.name, "t14 ink3 strike" if gone else "t14 w6")
+        settings = boxes.text(
+            f"{pen.key}/settings", "deleted" if gone else format_settings(bucket), "t12 ink3"
+        )
+        facts = boxes.text(f"{pen.key}/facts", counts, parts.COUNT)
+        heading = boxes.spread(boxes.wrap(name, settings, line_gap=0), facts)
+        self.top = boxes.put(pen, heading, NAMES, self.top, self.plan.at.end - NAMES) - 19
         full = short_name(bucket.name)
         title = (
             f"Bucket {full} ({format_settings(bucket) or 'settings unknown'}) is backed by the stream "
@@ -198,30 +202,29 @@ class _Section:
         heads = [("key", NAMES), ("latest value", plan.latest)]
         if plan.answers:
             heads.append(("conditional write", plan.answers))
-        self.pen.add(*[label(f"head/{name}/{w}", x, y, w, "t11 ink3") for w, x in heads])
+        self.pen.add(*[label(f"head/{name}/{w}", x, y, w, "t12 ink3") for w, x in heads])
         if plan.earlier:
-            self.pen.label(f"head/{name}/earlier", self.plan.at.grid, y, "earlier", "t11 ink3")
+            self.pen.label(f"head/{name}/earlier", self.plan.at.grid, y, "earlier", "t12 ink3")
         taken = math.inf
         for rev in reversed(plan.revs):
             text, newest = format_int(rev), rev == plan.revs[-1]
-            half = text_width(text, "t11 w6") / 2 + 2.5
+            half = text_width(text, "t12 w6") / 2 + 2.5
             x = plan.x(rev)
-            if x + half > taken or x - half < self.plan.at.grid + (46 if plan.earlier else -30):
+            if x + half > taken or x - half < self.plan.at.grid + (50 if plan.earlier else -30):
                 continue
             taken = x - half
             style = "w6" if newest else "ink3"
-            self.pen.label(f"column/{name}/{rev}", x, y, text, f"t11 num middle {style}")
-        if plan.revs:
-            x = min(plan.at.grid, taken) - 8
-            self.pen.label(f"head/{name}/revision", x, y, "revision", "t11 ink3 end")
+            self.pen.label(f"column/{name}/{rev}", x, y, text, f"t12 num middle {style}")
+        if plan.revs and (x := min(plan.at.grid, taken) - 8) > NAMES + 84:
+            self.pen.label(f"head/{name}/revision", x, y, "revision", "t12 ink3 end")
 
     def draw_lane(self, key: Key, y: float) -> float:
         """Draw one key's lane centred on `y`, and return the centre y of the next lane.
 
         A lane has the key's name, history gauge, revisions, latest value and last conditional write.
         """
+        y = self.draw_key_name(key, y)
         self.draw_baseline(key, y)
-        self.draw_key_name(key, y)
         earlier = self.plan.left(key)
         if earlier:
             mark_key = f"earlier/{self.bucket.name}/{key.name}"
@@ -253,20 +256,37 @@ class _Section:
             self.pen.path(f"{mark_key}/cut", d, "edge line", dash="2 4")
         self.pen.path(mark_key, f"M{cut:g} {level:g}H{plan.end:g}", "edge line")
 
-    def draw_key_name(self, key: Key, y: float) -> None:
-        """Draw a key's name above a gauge of how much of its history is used."""
+    def draw_name(self, pen: Pen, lines: list[tuple[str, str]], y: float) -> float:
+        """Draw the (text, classes) lines of a row's name left of its centre `y`, and return that centre.
+
+        Lines that are too long for their column go above the row, which then moves down.
+        """
+        texts = [
+            boxes.text(f"{pen.key}/{key}", *line)
+            for key, line in zip(("name", "pattern"), lines, strict=False)
+        ]
+        name, at = boxes.stack(*texts, gap=-3), self.plan.at
+        if all(text_width(sanitize_text(text), classes) <= at.grid - NAMES - 10 for text, classes in lines):
+            boxes.put(pen, name, NAMES, y - 14, at.end - NAMES)
+            return y
+        return boxes.put(pen, name, NAMES, y - 20, at.end - NAMES) + 16
+
+    def draw_key_name(self, key: Key, y: float) -> float:
+        """Draw a key's name above a gauge of how much of its history is used; return its lane's centre."""
         bucket, pen = self.bucket, Pen(f"key/{self.bucket.name}/{key.name}")
         kept, depth = key.kept, bucket.history
         text = format_kept(bucket, key)
         full = bool(depth) and kept >= depth
-        pen.label("name", NAMES, y - 1.5, key.name, "mono t12 w5", max_width=self.plan.at.grid - NAMES - 14)
-        pen.label("kept", NAMES, y + 14.5, text, f"t11 num {'w6' if full else 'ink3'}")
-        x = NAMES + text_width(text, "t11 w6") + 8
+        moved = self.draw_name(pen, [(key.name, "mono t12 w5")], y)
+        y = moved + 12 * (moved > y and latest_attempt(bucket, key.name) is not None)  # room for its arrow
+        pen.label("kept", NAMES, y + 14.5, text, f"t12 num {'w6' if full else 'ink3'}")
+        x = NAMES + text_width(text, "t12 w6") + 8
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:
             pen.add(*pips(f"{pen.key}/pip", x, y + 6, kept, depth))
         title = f"Key {short_name(key.name)}: {text} {'revision' if text == '1' else 'revisions'} stored"
         title += f", {pluralize(key.written, 'write')} observed."
         self.pen.add(pen.group(title, state={"kept": kept, "history": depth}))
+        return y
 
     def format_tooltip(self, key: Key, entry: Entry) -> str:
         """Return a revision's tooltip: its value or operation, writer, removal reason and remaining TTL."""
@@ -288,7 +308,7 @@ class _Section:
         pen = Pen(f"msg/KV_{self.bucket.name}/{entry.rev}")
         ink = "ink2" if entry.kept else "ink3"
         if entry.op == "put":
-            style = "mono t11" if entry.size else "t11 ink3"
+            style = "mono t12" if entry.size else "t12 ink3"
             text = sanitize_text(format_value(entry))
             max_width = min(end - (x + left), 150.0)
             width = min(max(SLOT, text_width(text, style) + 13), max(SLOT, max_width))
@@ -329,10 +349,10 @@ class _Section:
                 runs.append([entry])
         for run in runs:
             x0, text = max(self.plan.x(run[0].rev) - SLOT / 2, used), REASON_LABELS[run[0].why]
-            if x0 < self.plan.x(run[-1].rev) + SLOT and x0 + text_width(text, "t11") <= self.plan.end:
+            if x0 < self.plan.x(run[-1].rev) + SLOT and x0 + text_width(text, "t12") <= self.plan.end:
                 mark_key = f"why/{self.bucket.name}/{key.name}/{run[0].rev}"
-                self.pen.label(mark_key, x0, y + BOARD + 12, text, "t11 ink3")
-                used = x0 + text_width(text, "t11") + 8
+                self.pen.label(mark_key, x0, y + BOARD + 12, text, "t12 ink3")
+                used = x0 + text_width(text, "t12") + 8
 
     def draw_latest(self, key: Key, y: float) -> None:
         """Draw a key's current value with its revision and remaining TTL, or why it has no value."""
@@ -349,19 +369,21 @@ class _Section:
             )
             gone = next((e for e in reversed(key.entries) if not e.kept), None)
             reason = reason or (REASON_LABELS[gone.why] if gone else "no write seen")
-            self.pen.label(f"{mark_key}/why", x, y + 16, reason, "t11 ink3")
+            self.pen.label(f"{mark_key}/why", x, y + 16, reason, "t12 ink3")
             return
         assert entry is not None
         style = "mono t14 w6" if entry.size else "t13 ink3"
         text = fit(abridge_value(key, entry, plan.at.latest, style), plan.at.latest, style)
         self.pen.label(mark_key, x, y + 1, text, style, title=self.format_tooltip(key, entry))
-        runs = [(fit(f"revision {format_int(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
+        revision = f"revision {format_int(entry.rev)}"
+        fits = text_width(revision, "t12") <= plan.at.latest + 16
+        runs = [(revision if fits else revision.replace("revision", "rev."), "t12 ink3 num")]
         ttl = effective_ttl(self.bucket, entry)
         if ttl:
             remaining = max(0.0, entry.t + ttl - self.state.now)
-            glass = x + text_width(runs[0][0], "t11") + 11
+            glass = x + text_width(runs[0][0], "t12") + 11
             if (
-                glass + 10 + text_width(format_elapsed(remaining, hours=True), "t11 w6")
+                glass + 10 + text_width(format_elapsed(remaining, hours=True), "t12 w6")
                 <= x + self.plan.at.latest + 6
             ):
                 self.pen.add(icons.draw_hourglass(f"{mark_key}/glass", glass, y + 12.5))
@@ -370,7 +392,7 @@ class _Section:
                     glass + 9,
                     y + 16.5,
                     format_elapsed(remaining, hours=True),
-                    "t11 w6 num",
+                    "t12 w6 num",
                 )
         self.pen.label(f"{mark_key}/rev", x, y + 16.5, runs)
 
@@ -381,7 +403,7 @@ class _Section:
         """
         plan, mark_key = self.plan, f"try/{self.bucket.name}/{key.name}"
         below = not plan.at.answers
-        x, line = (plan.at.grid, y + BOARD + ANSWER) if below else (plan.answers, y)
+        x, line = (NAMES, y + BOARD + ANSWER) if below else (plan.answers, y)
         sign = icons.draw_accepted if attempt.ok else icons.draw_refused
         head = "accepted" if attempt.ok else "rejected"
         text = format_verdict(attempt).split(": ", 1)[-1]
@@ -419,13 +441,14 @@ class _Section:
         text = describe_other_keys(self.bucket, self.plan)[0]
         title = "The bars show how often natslab has seen the other keys change."
         pen.label("words", NAMES, y + 11, text, "t12 ink2")
-        max_width = self.plan.at.end - self.plan.at.grid
+        left = max(self.plan.at.grid, NAMES + text_width(text, "t12") + 8)
+        max_width = self.plan.at.end - left
         step = max(1, math.ceil(len(rest) / (max_width / 3)))
         writes = [max(k.written for k in rest[i : i + step]) for i in range(0, len(rest), step)]
         peak = max(1, *writes)
         width = min(7.0, max_width / len(writes))
         d = "".join(
-            f"M{self.plan.at.grid + (i + 0.5) * width:.2f} {y + 13:g}V{y + 13 - 4 - 9 * n / peak:.2f}"
+            f"M{left + (i + 0.5) * width:.2f} {y + 13:g}V{y + 13 - 4 - 9 * n / peak:.2f}"
             for i, n in enumerate(writes)
         )
         pen.path("comb", d, "edge stored", round(width * 0.6, 2))
@@ -439,23 +462,23 @@ class _Section:
         """
         bucket = self.bucket
         self.pen.path(f"watch/{bucket.name}/line", f"M{NAMES:g} {y:g}H{self.plan.at.end:g}", "edge hair")
-        self.pen.label(f"head/{bucket.name}/watch", NAMES, y + 18, "watchers", "t11 ink3")
-        caption = "each eye marks the last revision the watcher received"
-        self.pen.label(f"head/{bucket.name}/eyes", self.plan.at.grid, y + 18, caption, "t11 ink3")
+        self.pen.label(f"head/{bucket.name}/watch", NAMES, y + 18, "watchers", "t12 ink3")
+        caption = "an eye marks the last revision received" if self.state.width >= NARROW else ""
+        self.pen.label(f"head/{bucket.name}/eyes", self.plan.at.grid, y + 18, caption, "t12 ink3")
         y += 45
         for watcher in visible:
-            self.draw_watcher(watcher, y)
-            y += 34
+            y = self.draw_watcher(watcher, y) + 38
         if hidden:
             text = f"and {pluralize(len(hidden), 'more watcher')}"
             self.pen.label(f"watchers/{bucket.name}", NAMES, y + 2, text, "t12 ink3")
             y += 22
         return y - 10
 
-    def draw_watcher(self, watcher: Watcher, y: float) -> None:
+    def draw_watcher(self, watcher: Watcher, y: float) -> float:
         """Draw a watcher's row: its name, an eye at its last revision, and its initial-values status.
 
-        If an active watcher just received the newest revision, append a flight to `flights`.
+        If an active watcher just received the newest revision, append a flight to `flights`. Return the y of
+        the row's last line.
         """
         plan, bucket = self.plan, self.bucket
         pen, gone = Pen(f"watch/{bucket.name}/{watcher.consumer}"), watcher.gone < math.inf
@@ -463,13 +486,10 @@ class _Section:
         x = plan.x(watcher.rev) if plan.revs and watcher.rev >= plan.revs[0] else self.plan.at.grid + 10
         if watcher.rev not in plan.revs and watcher.rev > (plan.revs[-1] if plan.revs else 0):
             x = min(x + 12, plan.end - 10)
+        lines = [(name, "t13 ink3 strike" if gone else "t13 w6"), (watcher.pattern, "mono t12 ink3")]
+        y = self.draw_name(pen, lines, y if watcher.pattern else y + 5) - 5 * (not watcher.pattern)
         d = f"M{plan.at.grid:g} {y:g}H{max(plan.at.grid, x - 13):g}"
         pen.path("way", d, "edge line way", dash="4 3" if gone else "")
-        style = "t13 ink3 strike" if gone else "t13 w6"
-        max_width, base = self.plan.at.grid - NAMES - 14, y - 1 if watcher.pattern else y + 4.5
-        pen.label("name", NAMES, base, name, style, max_width=max_width)
-        if watcher.pattern:
-            pen.label("pattern", NAMES, y + 12.5, watcher.pattern, "mono t11 ink3", max_width=max_width)
         if watcher.done > 0 and watcher.done in plan.revs and watcher.done < watcher.rev:
             done_x = plan.x(watcher.done)
             pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
@@ -478,45 +498,40 @@ class _Section:
         rev = format_int(watcher.rev) if watcher.rev else "none seen"
         rev += ", behind" if is_behind(bucket, watcher) and watcher.rev and not gone else ""
         free = x + 22
-        if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
-            pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")
-            free += text_width(rev, "t11 w6") + 4
+        if x + 14 + text_width(rev, "t12 w6") <= min(plan.end + 8, text_x - 8):
+            pen.label("rev", x + 15, y + 4, rev, "t12 w6 num")
+            free += text_width(rev, "t12 w6") + 4
         text = "stopped" if gone else format_initial(watcher)
-        # A long text starts further left, as far as the row is empty.
-        text_x = min(text_x, max(free, plan.at.end - text_width(text, "t12") - 1))
-        pen.label("words", text_x, y + 4.5, text, "t12 ink2", max_width=self.plan.at.end - text_x)
+        # A long text starts further left, as far as the row is empty, or else on the next line.
+        text_x = min(text_x, plan.at.end - text_width(text, "t12") - 1)
+        end = y + 20 * (text_x < free)
+        pen.label("words", max(NAMES, text_x), end + 4.5, text, "t12 ink2")
         late = ", behind" if is_behind(bucket, watcher) and not gone else ""
         scope = short_name(watcher.pattern) or "all keys"
         title = f"{name} watches {scope}: last received revision {watcher.rev}{late}; {text}."
         self.pen.add(pen.group(title, state={"revision": watcher.rev, "done": watcher.done >= 0}))
         if not gone:
             self.add_delivery_flight(watcher, x, y)
+        return end
 
     def add_delivery_flight(self, watcher: Watcher, x: float, y: float) -> None:
-        """Append a flight from the newest revision down to the watcher, if it was just delivered."""
+        """Append a flight along the watcher's line to its eye, if it has just got the newest revision."""
         key = self.bucket.keys.get(self.bucket.last)
         entry = key.entries[-1] if key and key.entries else None
-        if entry is None or key is None or watcher.rev != entry.rev or key.name not in self.lane_ys:
+        if entry is None or watcher.rev != entry.rev or entry.rev not in self.plan.revs:
             return
-        if not entry.t >= self.state.now - RECENTLY or entry.rev not in self.plan.revs:
-            return
-        start = self.lane_ys[key.name] + SLOT / 2
-        name = watcher_name(watcher)
-        key_, d = (
-            f"told/{self.bucket.name}/{entry.rev}@{watcher.consumer}",
-            f"M{x:g} {start:g}L{x:g} {y - 15:g}",
-        )
-        title = f"{name} received revision {entry.rev}."
-        self.flights.append(
-            Flight(
-                key=key_,
-                d=d,
-                x=x,
-                y=y - 15,
-                t0=entry.t,
-                t1=entry.t,
-                r=4,
-                title=title,
-                group=f"told/{entry.rev}",
+        if entry.t >= self.state.now - RECENTLY:
+            end = max(self.plan.at.grid - 4, x - 15)
+            self.flights.append(
+                Flight(
+                    key=f"told/{self.bucket.name}/{entry.rev}@{watcher.consumer}",
+                    d=f"M{self.plan.at.grid - 4:g} {y:g}L{end:g} {y:g}",
+                    x=end,
+                    y=y,
+                    t0=entry.t,
+                    t1=entry.t,
+                    r=4,
+                    title=f"{watcher_name(watcher)} received revision {entry.rev}.",
+                    group=f"told/{entry.rev}",
+                )
             )
-        )

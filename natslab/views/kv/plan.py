@@ -8,7 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from natslab.drawing.layout import columns
-from natslab.drawing.scene import NARROW, WIDTH
+from natslab.drawing.scene import NARROW
 from natslab.drawing.text import text_width
 from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher
 
@@ -19,11 +19,12 @@ PITCH, MAX_PITCH, VALUE_PITCH = 27.0, 44.0, 96.0  # column pitch: minimum, maxim
 SLOT = 22.0
 EARLIER = 58.0  # width of the count of revisions left of the first column
 ANSWER = 32.0  # height of the verdict line below a lane, in narrow pictures
+MIN_WIDE = 800  # width of a scene with a column for verdicts
 RECENT = 3.0  # seconds for which a stopped watcher stays visible
 
 
 class Places(NamedTuple):
-    """The horizontal dimensions of a wide or narrow KV picture, in pixels."""
+    """The horizontal dimensions of a KV picture, in pixels."""
 
     grid: float  # x of the first column
     latest: float  # width of the column of latest values
@@ -31,7 +32,11 @@ class Places(NamedTuple):
     end: float
 
 
-FULL, SLIM = Places(166.0, 128.0, 166.0, 876.0), Places(130.0, 84.0, 0.0, NARROW - 24.0)
+def _choose_places(width: int) -> Places:
+    """Return the dimensions for a scene of this width."""
+    if width >= MIN_WIDE:
+        return Places(166.0, 128.0, 166.0, width - 24.0)
+    return Places(136.0 if width >= NARROW else 104.0, 110.0 if width > NARROW else 88.0, 0.0, width - 24.0)
 
 
 class Plan(msgspec.Struct):
@@ -90,7 +95,7 @@ def latest_attempt(bucket: Bucket, name: str) -> Try | None:
 def plan_bucket(state: State, bucket: Bucket) -> Plan:
     """Return a bucket's layout, with columns for as many of the newest revisions as fit."""
     keys, rest = choose_lanes(state, bucket)
-    dims = FULL if state.width == WIDTH else SLIM
+    dims = _choose_places(state.width)
     has_verdicts = dims.answers > 0 and any(latest_attempt(bucket, k.name) for k in keys)
     answers = dims.end - dims.answers if has_verdicts else 0.0
     latest = (answers or dims.end + 14) - dims.latest - 14
@@ -99,7 +104,7 @@ def plan_bucket(state: State, bucket: Bucket) -> Plan:
     fits = int((end - dims.grid) / PITCH)
     earlier = len(revs) > fits or any(k.earlier for k in keys)
     x0 = dims.grid + (EARLIER if earlier else 0)
-    revs = revs[-int((end - x0) / PITCH) :]
+    revs = revs[-max(1, int((end - x0) / PITCH)) :]
     # A value may overlap other keys' columns; only its own key's next revision limits it.
     lane = {e.rev: (k.name, e) for k in keys for e in k.entries}
     wants = []
@@ -120,7 +125,7 @@ def plan_bucket(state: State, bucket: Bucket) -> Plan:
 
 def value_width(entry: Entry) -> float:
     """Return the preferred width in pixels of the box for a revision's value."""
-    return max(SLOT, text_width(entry.value, "mono t11") + 13) if entry.value else 46.0
+    return max(SLOT, text_width(entry.value, "mono t12") + 13) if entry.value else 46.0
 
 
 def visible_watchers(state: State, bucket: Bucket) -> tuple[list[Watcher], list[Watcher]]:

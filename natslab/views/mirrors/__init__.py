@@ -13,7 +13,7 @@ For lessons:
 from natslab.views._faults import keeps_headline
 from natslab.views.mirrors.fold import fold
 from natslab.views.mirrors.graph import dot
-from natslab.views.mirrors.picture import SIMPLE, SOURCES, draw
+from natslab.views.mirrors.picture import FLUID, SIMPLE, SOURCES, draw
 from natslab.views.mirrors.picture import TITLE_OF_VIEW as TITLE
 from natslab.views.mirrors.state import Bounce, Link, State, Stream, behind, reached, spared, start
 from natslab.views.mirrors.summary import concerns, describe, table
@@ -21,6 +21,7 @@ from natslab.views.mirrors.summary import concerns, describe, table
 NARRATED = True
 
 __all__ = [
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",

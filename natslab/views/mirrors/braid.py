@@ -6,12 +6,14 @@ import math
 from itertools import pairwise
 
 from natslab._util.text import format_int, pluralize
+from natslab.drawing import boxes
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
-from natslab.drawing.text import fit, short_name, text_width
+from natslab.drawing.text import short_name, text_width
+from natslab.views import _parts as parts
 from natslab.views._counts import Count
-from natslab.views.mirrors.plan import GAP, NAMES, SLIM, SLOT, Places, max_slots, width_for_numbers
+from natslab.views.mirrors.plan import GAP, NAMES, SLOT, Places, max_slots, width_for_numbers
 from natslab.views.mirrors.state import Link, Stream
 
 ROW_PITCH = 34.0  # px between the rows of two sources
@@ -26,24 +28,28 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
     arrivals = sorted((copy_seq, seq, i) for i, li in enumerate(links) for seq, copy_seq in li.pairs)
     slot_width = width_for_numbers([n for copy_seq, seq, _ in arrivals for n in (copy_seq, seq)])
     pitch = slot_width + GAP
-    arrivals = arrivals[-max_slots(places, slot_width) :]
-    title = f"{short_name(stream.name)}\u2002"
-    text = f"{pluralize(len(links), 'source')}: its own sequence numbers above, the sources' in the boxes"
-    if places is SLIM:
-        text = "columns: its own sequence numbers"
-    text = fit(text, places.end - NAMES - text_width(title, "t14 w6"), "t12")
-    pen = Pen()
-    pen.path(f"braid/{stream.name}/line", f"M{NAMES:g} {top - 12:g}H{places.end:g}", "edge hair")
-    pen.label(f"braid/{stream.name}", NAMES, top + 14, [(title, "t14 w6"), (text, "t12 ink3")])
-    first = top + 68
-    ys = [first + i * ROW_PITCH for i in range(len(links))]
+    pen, width = Pen(), places.end - NAMES
+    pen.path(f"braid/{stream.name}/line", f"M{NAMES:g} {top - 10:g}H{places.end:g}", "edge hair")
+    remark = f"{pluralize(len(links), 'source')}: its own sequence numbers above, the sources' in the boxes"
+    heading = boxes.group(
+        f"braid/{stream.name}", parts.title(f"braid/{stream.name}", stream.name, remark=remark)
+    )
+    bottom = boxes.put(pen, heading, NAMES, top, width) + 22
+    first, ys = bottom + SLOT / 2 + 6, []
+    labels = [_draw_source_label(stream, link) for link in links]
+    column = max(label(0.45 * width).width for label in labels) + 12
+    places = places._replace(grid=NAMES + column)
+    arrivals = arrivals[-max(1, max_slots(places, slot_width)) :]
+    for label in labels:
+        ys.append(bottom + SLOT / 2 + 6)
+        bottom = max(bottom + ROW_PITCH, boxes.put(pen, label, NAMES, bottom, 0.45 * width) + 6)
     taken = math.inf
     for col in reversed(range(len(arrivals))):
         number, x = format_int(arrivals[col][0]), places.grid + col * pitch + slot_width / 2
-        half = text_width(number, "t11") / 2 + 3
+        half = text_width(number, "t12") / 2 + 3
         if x + half < taken:
             taken = x - half
-            pen.label(f"braid/{stream.name}/head/{number}", x, first - 22, number, "t11 ink3 num middle")
+            pen.label(f"braid/{stream.name}/head/{number}", x, first - 22, number, "t12 ink3 num middle")
     if len(arrivals) > 1:
         points = [
             (places.grid + i * pitch + slot_width / 2, ys[row]) for i, (_, _, row) in enumerate(arrivals)
@@ -51,21 +57,21 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
         pen.path(f"braid/{stream.name}/thread", _thread_path(points), "edge line way", 1.5)
     for col, (copy_seq, seq, row) in enumerate(arrivals):
         pen.add(_draw_slot(stream, links[row], copy_seq, seq, places.grid + col * pitch, ys[row], slot_width))
-    for link, y in zip(links, ys, strict=True):
-        pen.add(_draw_source_label(stream, link, places, y))
     if not arrivals:
         text = (
             f"{pluralize(stream.messages, 'message')}, not observed individually"
             if stream.messages
             else "empty"
         )
-        pen.label(f"braid/{stream.name}/none", places.grid, first + 4, text, "t12 ink3")
-    bottom = ys[-1] + 26
-    rest = format_unsourced(stream)
-    if rest:
-        max_width = places.end - places.grid
-        pen.label(f"braid/{stream.name}/rest", places.grid, bottom + 6, rest, "t12 ink3", max_width=max_width)
-        bottom += 20
+        boxes.put(
+            pen,
+            boxes.text(f"braid/{stream.name}/none", text, "t12 ink3"),
+            places.grid,
+            first - 8,
+            places.room,
+        )
+    rest = boxes.text(f"braid/{stream.name}/rest", format_unsourced(stream), "t12 ink3")
+    bottom = boxes.put(pen, rest, NAMES, bottom, width)
     return pen.marks, bottom
 
 
@@ -98,7 +104,7 @@ def _draw_slot(
     pen, present = Pen(f"braid/{stream.name}/msg/{copy_seq}"), status == "here"
     shape = {"here": "stored edge base-ground", "unknown": "fill line", "gone": "ghost base-ground"}[status]
     pen.rect("box", 0, 0, slot_width, SLOT, shape, 5, width=1.75 if present else 1.0)
-    pen.label("n", slot_width / 2, 15, str(seq), f"t11 num middle{'' if present else ' ink3'}")
+    pen.label("n", slot_width / 2, 15, str(seq), f"t12 num middle{'' if present else ' ink3'}")
     return pen.group(
         f"Message {copy_seq} in {short_name(stream.name)} is a copy of message {seq} in "
         f"{short_name(link.origin)}.",
@@ -109,16 +115,10 @@ def _draw_slot(
     )
 
 
-def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> Mark:
+def _draw_source_label(stream: Stream, link: Link) -> boxes.Element:
     """Return a source row's label as one group: the origin's name and how many messages came from it."""
-    pen = Pen(f"braid/{stream.name}/{link.index}")
-    pen.label("name", NAMES, y + 4, link.origin, "t13", max_width=places.grid - NAMES - 20)
-    count = stream.count_carried(link)
-    if count.n:
-        text = count.abbreviate()
-        pen.label("count", places.side, y + 6, text, "t20 w6 num")
-        x = places.side + text_width(text, "t20 w6") + 6
-        pen.label("word", x, y + 5, "copied", "t12 ink3")
-    name = short_name(link.origin)
-    title = f"{short_name(stream.name)} has copied {count.format('message')} from {name}."
-    return pen.group(title, state={"came": link.carried})
+    key, count = f"braid/{stream.name}/{link.index}", stream.count_carried(link)
+    copied = [(count.abbreviate(), "t13 w6 num"), (" copied", "t12 ink3")] if count.n else []
+    label = boxes.stack(boxes.text(f"{key}/name", link.origin), boxes.text(f"{key}/count", copied), gap=-2)
+    title = f"{short_name(stream.name)} has copied {count.format('message')} from {short_name(link.origin)}."
+    return boxes.group(key, label, title=title, state={"came": link.carried})

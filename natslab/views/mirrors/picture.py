@@ -6,20 +6,21 @@ import math
 from functools import partial
 
 from natslab._util.text import command, format_int, pluralize
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, path
-from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene, walk
+from natslab.drawing.scene import RECENTLY, TOP, Action, Flight, Legend, Mark, Path, Scene, walk
 from natslab.drawing.shapes import points_path, translate_path
-from natslab.drawing.text import fit, sanitize_text, short_name, text_width
+from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.tape.event import ABSENT, SKIPPED
+from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
 from natslab.views._rows import draw_omission
 from natslab.views.mirrors.braid import draw_braid
 from natslab.views.mirrors.plan import (
     NAMES,
-    ROW,
     SLOT,
-    WIDE,
     Block,
     build_blocks,
     column_positions,
@@ -53,7 +54,7 @@ from natslab.views.mirrors.summary import (
 TITLE_OF_VIEW = "Mirrors and sources"
 SOURCES = "from the server's stream info"
 SIMPLE = True  # fewer origins are drawn
-TOP = 158.0  # centre y of the first origin's row
+FLUID = True
 NOTABLE_LAG = 100  # a peak lag of at least this is still mentioned after catching up
 #: The label for each reason why a message was removed from its stream.
 REASON_LABELS = {
@@ -66,32 +67,32 @@ def draw(state: State) -> Scene:
     """Return the scene: each origin and its copies on one sequence scale, where a gap shows the lag."""
     sentence, note = describe(state)
     scene = blank_scene(state, "mirrors", TITLE_OF_VIEW, SOURCES, sentence, note)
-    scene.width, dims = state.width, column_positions(state)
+    dims = column_positions(state)
     shown, hidden = build_blocks(state)
     if not shown:
         return scene
-    max_width = dims.end - dims.grid - text_width(format_totals(state), "t11") - 12
     pen = Pen()
-    pen.label("head/stream", NAMES, 128, "stream", "t11 ink3")
-    pen.label("head/scale", dims.grid, 128, _scale_caption(shown, max_width), "t11 ink3")
-    pen.label("total/", dims.end, 128, format_totals(state), "t11 ink3 end")
-    y = TOP
+    scale = boxes.text("head/scale", _scale_caption(shown), "t12 ink3")
+    y = boxes.put(
+        pen,
+        boxes.spread(scale, boxes.text("total/", format_totals(state), "t12 ink3")),
+        NAMES,
+        TOP,
+        dims.end - NAMES,
+    )
     for block in shown:
-        if block is not shown[0]:
-            y += 16
-            pen.path(f"line/{block.origin}", f"M{NAMES:g} {y - 46:g}H{dims.end:g}", "edge hair")
-        part = _Block(state, block, y)
+        pen.path(f"line/{block.origin}", f"M{NAMES:g} {y + 4:g}H{dims.end:g}", "edge hair")
+        part = _Block(state, block, y + 12)
         pen.add(*part.pen.marks)
         scene.flights += part.flights
-        y = part.bottom + 34
+        y = part.bottom
     for stream in multi_source_streams(state):
-        marks, y = draw_braid(stream, dims, y + 2)
+        marks, y = draw_braid(stream, dims, y + 16)
         pen.add(*marks)
-        y += 34
     if hidden and state.detail:
-        pen.label("more/", NAMES, y - 12, f"and {pluralize(len(hidden), 'more origin')}", "t12 ink3")
+        pen.label("more/", NAMES, y + 16, f"and {pluralize(len(hidden), 'more origin')}", "t12 ink3")
         y += 20
-    scene.marks, scene.height = pen.marks, y - 16
+    scene.marks, scene.height = pen.marks, y + 10
     if hidden and not state.detail:
         draw_omission(scene, "the lag behind other origins")
     scene.legend = _build_legend(scene.marks)
@@ -99,20 +100,13 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _name_size(name: str, max_width: float) -> str:
-    """Return the largest font size class in which a stream's name fits `max_width` pixels, or else "t12"."""
-    return next((size for size in ("t14", "t13") if text_width(name, f"{size} w6") <= max_width), "t12")
-
-
-def _scale_caption(shown: list[Block], max_width: float) -> str:
-    """Return the longest caption explaining the rows' sequence numbers that fits; "" if none does."""
-    captions = ["sequence numbers in the origin", "sequences"]
-    if any(li.mirror and li.cut < float("inf") for block in shown for li in block.links):
-        captions = ["sequences"]
+def _scale_caption(shown: list[Block]) -> str:
+    """Return a caption that explains the rows' sequence numbers."""
     if any(block.slots and any(a != b for li in block.links for a, b in li.pairs) for block in shown):
-        base = "each column is one message"
-        captions = [f"{base}, labelled with its sequence number in that row's stream", base]
-    return next((caption for caption in captions if text_width(caption, "t11") <= max_width), "")
+        return "each column is one message, with its sequence number in each stream"
+    if any(li.mirror and li.cut < math.inf for block in shown for li in block.links):
+        return "sequence numbers"
+    return "sequence numbers in the origin"
 
 
 def _build_controls(state: State) -> list[Action]:
@@ -150,7 +144,7 @@ def _build_legend(marks: list[Mark]) -> list[Legend]:
 class _Block:
     """Draws an origin and its copies when constructed; results are in `pen`, `flights` and `bottom`.
 
-    `top` is the centre y of the origin's row.
+    `top` is the y at which it begins.
     """
 
     def __init__(self, state: State, block: Block, top: float) -> None:
@@ -168,25 +162,23 @@ class _Block:
 
         Recent copying is appended to `flights`.
         """
-        pipes: list[Mark] = []
-        y = self.top
-        rows = []
+        self.top = self.draw_origin(self.top)  # the pipes start at the centre of the origin's messages
+        y, pipes = self.top + 34, []
         for link in self.block.links:
-            y += ROW
-            rows.append((link, y))
+            y = self.draw_copy(link, y)
             pipes.append(self.pipe_mark(link, y))
-        self.pen.add(*pipes[::-1])
-        self.draw_origin()
-        for link, row_y in rows:
-            self.draw_copy(link, row_y)
+            y += 22 if self.block.slots else 34
+        self.pen.marks[:0] = pipes[::-1]
         if self.block.rest:
-            y += 40
-            text = (
-                f"and {pluralize(len(self.block.rest), 'more copy', 'more copies')} of "
-                f"{short_name(self.block.origin)}"
-            )
-            self.pen.label(f"more/{self.block.origin}", NAMES, y, text, "t12 ink3")
-        return y + 26
+            text = f"and {pluralize(len(self.block.rest), 'more copy', 'more copies')}"
+            self.pen.label(f"more/{self.block.origin}", self.dims.grid, y + 12, text, "t12 ink3")
+            y += 20
+        return y
+
+    def draw_heading(self, pen: Pen, title: Element, aside: Element, top: float, *lines: Element) -> float:
+        """Draw a row's title, the text on its right and further lines; return its messages' centre y."""
+        heading = boxes.stack(boxes.spread(title, aside), *lines, gap=0)
+        return boxes.put(pen, heading, self.dims.grid, top, self.dims.room) + 3 + SLOT / 2
 
     def pipe_points(self, y: float) -> list[tuple[float, float]]:
         """Return the corner points of the pipe from the origin down to the copy's row at `y`."""
@@ -206,19 +198,22 @@ class _Block:
         d = points_path(self.pipe_points(y), 10)
         return path(f"pipe/{link.origin}>{link.name}", d, f"{classes} way", width, dash=dash, title=title)
 
-    def draw_origin(self) -> None:
-        """Draw the origin's row: its name, message count, and its messages as slots or as a bar.
+    def draw_origin(self, top: float) -> float:
+        """Draw the origin's name, count and messages from `top` down; return the centre y of the messages.
 
         An origin that does not exist gets a placeholder instead of the messages.
         """
-        dims, origin, y, key = self.dims, self.origin, self.top, f"origin/{self.block.origin}"
-        exists = origin.is_reported or bool(origin.last)
-        pen, size = Pen(key), _name_size(origin.name, dims.name)
-        ink = f"{size} w6" if exists and origin.gone == math.inf else f"{size} ink3"
-        pen.label("name", NAMES, y - 1, fit(origin.name, dims.name, f"{size} w6"), ink)
-        pen.label(
-            "what", NAMES, y + 14, self.format_subtitle(), "mono t11 ink2" if origin.subjects else "t11 ink3"
+        dims, origin, key = self.dims, self.origin, f"origin/{self.block.origin}"
+        exists, pen = origin.is_reported or bool(origin.last), Pen(key)
+        name = boxes.text(
+            f"{key}/name", origin.name, parts.NAME if exists and origin.gone == math.inf else "t14 ink3"
         )
+        what = boxes.text(
+            f"{key}/what", self.format_subtitle(), "mono t12 ink2" if origin.subjects else "t12 ink3"
+        )
+        count = "deleted" if origin.gone < math.inf else pluralize(origin.messages, "message")
+        aside = boxes.text(f"{key}/count", count * exists, "t12 ink2 num")
+        y = self.draw_heading(pen, boxes.wrap(name, what, line_gap=0), aside, top)
         pen.add(port(f"{key}/port", dims.trunk, y, exists))
         title, details = (
             f"{block_title(self.block)} Stored messages: {format_range(origin)}.",
@@ -230,14 +225,15 @@ class _Block:
             text = "deleted" if origin.gone < math.inf else "stream not found"
             self.pen.rect(f"{key}/none", dims.grid, y - 14, dims.room, 28, "ghost", 6)
             self.pen.label(f"{key}/why", dims.grid + dims.room / 2, y + 4.5, text, "t12 ink3 middle")
-            return
-        count_text = "deleted" if origin.gone < math.inf else pluralize(origin.messages, "message")
-        self.pen.label(
-            f"{key}/count", dims.side, y + 4.5, count_text, "t12 ink2 num", max_width=dims.end - dims.side
-        )
-        if not self.block.slots:
+        elif self.block.slots:
+            self.draw_origin_slots(key, y)
+        else:
             self.draw_bar(key, origin, y, origin.first, origin.last)
-            return
+        return y
+
+    def draw_origin_slots(self, key: str, y: float) -> None:
+        """Draw the origin's messages as boxes, with the reasons for removals below them."""
+        origin = self.origin
         gone: list[tuple[float, str]] = []
         unknown = "" if origin.record.is_complete and SKIPPED not in origin.record.drops else ABSENT
         for seq in range(self.block.low, origin.last + 1):
@@ -258,28 +254,32 @@ class _Block:
         for x, reason in gone:
             # Label only the first of consecutive messages with the same reason.
             if x >= used and not (reason == previous and x < end):
-                self.pen.label(f"{key}/why/{x:g}", x, y + 26, reason, "t11 ink3")
-                used = x + text_width(reason, "t11") + 8
+                left = max(used, min(x, self.dims.end - text_width(reason, "t12")))
+                if left + text_width(reason, "t12") <= self.dims.end + NAMES:
+                    self.pen.label(f"{key}/why/{x:g}", left, y + 25, reason, "t12 ink3")
+                used = left + text_width(reason, "t12") + 8
             previous, end = reason, x + 1.5 * (self.block.x(2) - self.block.x(1))
 
     def format_subtitle(self) -> str:
         """Return the origin's subjects, or else "itself a mirror", "itself a copy" or ""."""
         origin = self.origin
         if origin.subjects:
-            return fit(", ".join(origin.subjects), self.dims.name, "mono t11")
+            return ", ".join(origin.subjects[:3]) + f" and {len(origin.subjects) - 3} more" * bool(
+                origin.subjects[3:]
+            )
         return "itself a mirror" if origin.mirror else "itself a copy" if origin.links else ""
 
     def draw_slot(
         self, key: str, x: float, y: float, text: str, status: str, title: str, light: str = ""
     ) -> None:
         """Draw one message's box; `status` is here, spared (removed upstream), unknown, gone or lag."""
-        classes, width, style = "stored edge base-ground", 1.75, "t11 num middle"
+        classes, width, style = "stored edge base-ground", 1.75, "t12 num middle"
         if status == "spared":
-            classes, style = "ink edge base-panel2", "t11 w6 num middle"
+            classes, style = "ink edge base-panel2", "t12 w6 num middle"
         elif status == "unknown":
-            classes, width, style = "fill line", 1.0, "t11 ink2 num middle"
+            classes, width, style = "fill line", 1.0, "t12 ink2 num middle"
         elif status in ("gone", "lag"):
-            classes, width, style = "ghost", 1.0, "t11 ink3 num middle"
+            classes, width, style = "ghost", 1.0, "t12 ink3 num middle"
         box_width = self.block.slot
         pen = Pen(key)
         pen.rect("box", 0, 0, box_width, SLOT, classes, 5, width=width)
@@ -317,45 +317,34 @@ class _Block:
         if holes := "".join(dict.fromkeys(f"M{a:.0f} {y:g}H{max(b, a + 1):.0f}" for a, b in gaps)):
             self.pen.path(f"{key}/holes", holes, "edge ground", 16)
         low, high = format_int(first), format_int(last)
-        self.pen.label(f"{key}/last", max(x1, x0 + 40), y + 23, high, "t11 num end")
-        if x1 - x0 > text_width(low + high, "t11") + 20:
-            self.pen.label(f"{key}/first", x0, y + 23, low, "t11 ink3 num")
+        self.pen.label(f"{key}/last", max(x1, x0 + 40), y + 23, high, "t12 num end")
+        if x1 - x0 > text_width(low + high, "t12") + 20:
+            self.pen.label(f"{key}/first", x0, y + 23, low, "t12 ink3 num")
 
-    def draw_copy(self, link: Link, y: float) -> None:
-        """Draw a copy's row: its name, filter, status and messages; add a flight if it just copied one."""
+    def draw_copy(self, link: Link, top: float) -> float:
+        """Draw a copy's name, filter, status and messages from `top` down; return the messages' centre y.
+
+        Add a flight if it has just copied one.
+        """
         dims, state, copy = self.dims, self.state, stream_of(self.state, link.copy)
         key = f"link/{link.origin}>{link.name}"
         cut = link.cut < math.inf
         lag, kept = behind(state, link), spared(state, link)
         text = format_status(state, link)
         pen = Pen(key)
-        pen.label(
-            "name", NAMES, y - 1, link.copy, f"{_name_size(link.copy, dims.name)} w6", max_width=dims.name
-        )
-        kind = format_kind(link, copy)
-        kind = kind if text_width(kind, "t11") <= dims.name else kind.partition(" of ")[0]
-        pen.label("kind", NAMES, y + 14, kind, "t11 ink3", max_width=dims.name)
-        pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
         ink = "t13 w6 num" if lag or link_problem(state, link) else "t13 ink2"
-        status = text if dims is WIDE else text.removesuffix(", cut off")  # the pipe shows that too
-        pen.label("standing", dims.side, y + 1, fit(status, dims.end - dims.side, "t13 w6"), ink)
-        if format_filters(link):
-            pen.label(
-                "pipe",
-                dims.grid,
-                y - 19,
-                format_filters(link),
-                "mono t11 ink2",
-                max_width=dims.side - dims.grid - 30,
-            )
-        pen.add(*self.status_notes(key, link, y, kept))
+        name = parts.title(key, link.copy, remark=format_kind(link, copy))
+        filters = boxes.text(f"{key}/pipe", format_filters(link), "mono t12 ink2")
+        notes = boxes.spread(filters, self.status_notes(key, link, kept))
+        y = self.draw_heading(pen, name, boxes.text(f"{key}/standing", text, ink), top, notes)
+        pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
         title = f"{short_name(link.copy)}, {format_kind(link, copy)} of {short_name(link.origin)}: {text}."
         if cut_off_reason(state, link):
             title = f"{title[:-1]}: {cut_off_reason(state, link)}."
         details = {"behind": lag, "reached": reached(state, link), "kept": kept}
         self.pen.add(pen.group(title, state=details))
         if link_problem(state, link):
-            d = translate_path("M-4 -4L4 4M-4 4L4 -4", dims.trunk + 13, y)
+            d = translate_path("M-4 -4L4 4M-4 4L4 -4", dims.trunk, y - 18)
             self.pen.path(f"{key}/cross", d, "edge dead round", 2.5)
         if not copy.messages and not lag:
             self.pen.label(f"{key}/empty", dims.grid, y + 4.5, "nothing yet", "t12 ink3")
@@ -364,33 +353,29 @@ class _Block:
         else:
             self.draw_copy_bar(key, link, copy, y, lag)
         self.add_flight(link, y)
+        return y
 
-    def status_notes(self, key: str, link: Link, y: float, kept: int) -> list[Mark]:
-        """Return the marks under a copy's status: a remark (lag, loop or `kept`) and a refused write."""
-        dims, text = self.dims, ""
+    def status_notes(self, key: str, link: Link, kept: int) -> Element:
+        """Return the text under a copy's status: a remark (lag, loop or `kept`) and a refused write."""
+        text = ""
         if format_stale_lag(self.state, link):
             text = format_stale_lag(self.state, link)
         elif (link.copy, link.origin) in find_loops(self.state):
             text = "loop: copies both ways"
         elif kept:
             count = count_spared(self.state, link).abbreviate()
-            text = f"{count} no longer in origin" if dims is WIDE else f"{count} only here"
+            text = f"{count} no longer in origin"
         elif link.peak >= NOTABLE_LAG and link.cut == math.inf:
             text = f"peak lag {format_int(link.peak)}"
-        pen = Pen(key)
-        if text:
-            pen.label("aside", dims.side, y + 17, text, "t12 ink3 num", max_width=dims.end - dims.side)
+        notes = [boxes.text(f"{key}/aside", text, "t12 ink3 num")]
         bounce = next((b for b in reversed(self.state.bounces) if b.stream == link.copy), None)
         if bounce is not None and link.mirror and link.cut == math.inf:
-            y += 16 if text else 0
             client, subject = short_name(bounce.client) or "A client", short_name(bounce.subject)
             error = f"{sanitize_text(bounce.error)}, {bounce.code}"
             title = f"{client} published to {subject} for {short_name(link.copy)}: {error}."
-            details = {"what": "refused"}
-            pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)
-            text = f"write rejected ({bounce.code})" if dims is WIDE else "write rejected"
-            pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", max_width=dims.end - dims.side - 16)
-        return pen.marks
+            chip = parts.chip(f"{key}/bounce", f"write rejected ({bounce.code})", "dead fill", "t12 on dead")
+            notes.append(boxes.group(f"{key}/refused", chip, state={"what": "refused"}, title=title))
+        return boxes.wrap(*notes)
 
     def draw_copy_slots(self, link: Link, copy: Stream, y: float) -> None:
         """Draw a copy's messages as boxes, each under the origin's message that it was copied from."""
@@ -456,7 +441,7 @@ class _Block:
             self.pen.rect(
                 f"{key}/bar", dims.grid, y - 8, width, 16, "stored fill", 3, title=title, opacity=faint
             )
-            self.pen.label(f"{key}/last", max(x1, dims.grid + 40), y + 23, format_int(end), "t11 num end")
+            self.pen.label(f"{key}/last", max(x1, dims.grid + 40), y + 23, format_int(end), "t12 num end")
         if lag and origin.last > end:
             x0, x1 = block.x(max(end + 1, block.low)) + 2, block.x(origin.last + 1)
             title, details = (
@@ -467,8 +452,8 @@ class _Block:
                 f"{key}/gap", x0, y - 8, max(2.0, x1 - x0), 16, "ghost", 3, state=details, title=title
             )
             text = format_int(lag)
-            if x1 - x0 > text_width(text, "t11 w6") + 12:
-                self.pen.label(f"{key}/late", (x0 + x1) / 2, y + 4, text, "t11 w6 num middle")
+            if x1 - x0 > text_width(text, "t12 w6") + 12:
+                self.pen.label(f"{key}/late", (x0 + x1) / 2, y + 4, text, "t12 w6 num middle")
 
     def add_flight(self, link: Link, y: float) -> None:
         """Append a flight along the pipe to a copy if it received a message recently."""

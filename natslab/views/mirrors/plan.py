@@ -7,42 +7,31 @@ from typing import NamedTuple
 
 import msgspec
 
-from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.views.mirrors.state import Link, State, Stream, iter_links, reached, urgency_key
 
-NAMES = 24.0  # x of the stream names
+NAMES = 24.0  # the margin
 SLOT, GAP = 22.0, 4.25
-ROW = 66.0  # row pitch
 MAX_BLOCKS, MAX_COPIES = 5, 5  # drawn individually
 SIMPLE_BLOCKS = 2
 
 
 class Places(NamedTuple):
-    """The x positions of the columns in a wide or narrow mirrors picture."""
+    """The x positions of the columns in a mirrors picture."""
 
     trunk: float  # the vertical part of the pipes
-    grid: float  # start of the sequence scale
-    side: float  # start of the status text on the right
+    grid: float  # start of the names and of the sequence scale
     end: float
-
-    @property
-    def name(self) -> float:
-        """The width available for a stream name."""
-        return self.trunk - NAMES - 12
 
     @property
     def room(self) -> float:
         """The width available for the sequence scale."""
-        return self.side - self.grid - 24
-
-
-WIDE, SLIM = Places(152.0, 188.0, 716.0, 876.0), Places(110.0, 140.0, 346.0, NARROW - 24.0)
+        return self.end - self.grid
 
 
 def column_positions(state: State) -> Places:
-    """Return the column positions for the picture's width, wide or narrow."""
-    return WIDE if state.width == WIDTH else SLIM
+    """Return the column positions for the picture's width."""
+    return Places(NAMES + 5, NAMES + 38, state.width - NAMES)
 
 
 class Block(msgspec.Struct):
@@ -123,7 +112,7 @@ def _build_block(state: State, name: str, links: list[Link]) -> Block:
 
 def width_for_numbers(numbers: list[int]) -> float:
     """Return the slot width in pixels that fits the largest of these sequence numbers."""
-    return max(SLOT, round(text_width(str(max(numbers, default=0)), "t11") + 7, 2))
+    return max(SLOT, round(text_width(str(max(numbers, default=0)), "t12") + 7, 2))
 
 
 def max_slots(dims: Places, slot: float) -> int:

@@ -6,12 +6,15 @@ from collections import Counter
 from itertools import groupby
 
 from natslab._util.text import command, pluralize
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
 from natslab.drawing.glyphs import legend_glyph
-from natslab.drawing.pen import Pen, label
+from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
-from natslab.drawing.text import fit, short_name
+from natslab.drawing.text import short_name
+from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
-from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_caption, draw_slot
+from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_slot
 from natslab.views.objects.state import Chunk, Row, Section, State
 from natslab.views.objects.summary import (
     describe,
@@ -46,21 +49,25 @@ STATUS_ICONS = {
 def draw(state: State) -> Scene:
     """Return the scene: a section per object store, with rows for its objects and orphaned chunks."""
     scene = blank_scene(state, "objects", TITLE, SOURCES, *describe(state))
-    scene.width, y = state.width, 122
+    y = 122.0
     counts: Counter[str] = Counter()
     for section in sorted(state.sections(), key=lambda s: (not s.shown, s.bucket.name)):
-        scene.marks.append(_draw_heading(section, state.width, y))
-        y += 60 if section.shown else 32
+        heading, height = _draw_heading(section, state.width, y)
+        scene.marks.append(heading)
+        y += height
         for row in section.shown:
-            scene.marks.append(_draw_row(section.bucket.name, row, state.width, y))
-            y += 50 if state.width == WIDTH else 86
+            mark, height = _draw_row(section.bucket.name, row, state.width, y)
+            scene.marks.append(mark)
+            y += height
         for frame, count in (run for row in section.rows for run in _style_runs(row)):
             counts[frame] += count
         if section.shown and (omitted := len(section.rows) - len(section.shown)):
             text = f"and {pluralize(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
-            key = f"store/{section.bucket.name}/more"
-            scene.marks.append(label(key, LEFT, y + 14, text, "t12 ink3", max_width=state.width - 2 * LEFT))
-            y += 22
+            more = boxes.lay_out(
+                boxes.text(f"store/{section.bucket.name}/more", text, "t12 ink3"), state.width, y + 2
+            )
+            scene.marks += more.marks
+            y = more.bottom + 3
         y += 14
     scene.height = max(scene.height, y)
     scene.legend = [
@@ -69,11 +76,17 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _draw_heading(section: Section, width: int, y: float) -> Group:
-    """Return a store's heading: name, contents, a usage gauge if it has a limit, and column captions."""
+def _caption(key: str, title: str, classes: str, remark: str) -> Element:
+    """Return a title above a remark in smaller type."""
+    return boxes.stack(boxes.text(key, title, classes), boxes.text(f"{key}/more", remark, "t12 ink3"), gap=-2)
+
+
+def _draw_heading(section: Section, width: int, y: float) -> tuple[Group, float]:
+    """Return a store's name, contents, usage gauge and column captions as a mark, and its height."""
     bucket, right = section.bucket, width - LEFT
     pen = Pen(f"store/{bucket.name}")
-    draw_caption(pen, "name", LEFT, 16, (bucket.name, format_contents(section)), right - 230, "t14 w6")
+    name = _caption(f"{pen.key}/name", bucket.name, parts.NAME, format_contents(section))
+    height = boxes.put(pen, name, LEFT, -1, right - (230 if bucket.max_bytes else 150))
     usage = format_usage(section) if bucket.record.is_report_current else "? B"
     pen.label("bytes", right, 13, f"{usage} used", "t12 ink2 num end")
     if bucket.max_bytes:
@@ -87,21 +100,30 @@ def _draw_heading(section: Section, width: int, y: float) -> Group:
         pen.rect("orphaned", right - length + used - orphaned, 21, orphaned, 6, "retry fill", 2)
     if section.shown:
         x = CHUNKS if width == WIDTH else LEFT
-        pen.label("chunks", x, 52, "chunks, by stream sequence number", "t11 ink3")
-        pen.label("meta", x + META + SLOT_WIDTH / 2, 52, "meta record", "t11 ink3 middle")
-    return pen.group(f"{short_name(bucket.name)}: {format_contents(section)}, {format_usage(section)}.", y=y)
+        pen.label("chunks", x, height + 19, "chunks, by stream sequence number", "t12 ink3")
+        pen.label("meta", x + META + SLOT_WIDTH / 2, height + 19, "meta record", "t12 ink3 middle")
+        height += 27
+    title = f"{short_name(bucket.name)}: {format_contents(section)}, {format_usage(section)}."
+    return pen.group(title, y=y), height
 
 
-def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
-    """Return one row's mark: name, chunks, meta record and status, with a purge action for orphans."""
+def _draw_row(store: str, row: Row, width: int, top: float) -> tuple[Group, float]:
+    """Return one row's mark, with its name, chunks, meta record, status and actions, and its height."""
     pen = Pen(row.key)
-    x, y, status_x = (CHUNKS, 25, VERDICT) if width == WIDTH else (LEFT, 62, 260)
+    x, status_x, name_width = (CHUNKS, VERDICT, 176) if width == WIDTH else (LEFT, 270, 236)
     past = row.status in ("replaced", "deleted")
     pen.path("rule", f"M{x if row.status == 'replaced' else LEFT} 0.5H{width - LEFT}", "edge hair")
     name = "previous version" if row.status == "replaced" else row.name if row.meta else "no object"
     style = "t13 ink3" if past or not row.meta else "t13 mono w6"
     style += " strike" if row.status == "deleted" else ""
-    draw_caption(pen, "name", LEFT, 25, (fit(name, 174, style, 8), format_row_size(row)), 176, style)
+    verdict = _caption(
+        f"{row.key}/verdict", format_status(row), "t13 ink2" if past else "t13 w6", format_detail(row)
+    )
+    below = max(
+        boxes.put(pen, _caption(f"{row.key}/name", name, style, format_row_size(row)), LEFT, 8, name_width),
+        boxes.put(pen, verdict, status_x + 20, 8, width - LEFT - status_x - 12),
+    )
+    y = 25 if width == WIDTH else below + 19
     end = _draw_chunks(pen, row, x, y)
     if row.meta:
         if end > x and row.status != "deleted":
@@ -130,15 +152,6 @@ def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
     if row.status in STATUS_ICONS:
         glyph, classes = STATUS_ICONS[row.status]
         pen.add(*legend_glyph(glyph, f"{row.key}/sign", status_x + 6, 18, classes))
-    draw_caption(
-        pen,
-        "verdict",
-        status_x + 20,
-        25,
-        (format_status(row), format_detail(row)),
-        192,
-        "t13 ink2" if past else "t13 w6",
-    )
     actions = []
     if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would purge other objects' chunks
         flags = command("--subject", f"$O.{store}.C.{row.nuid}", flags="-f")
@@ -146,7 +159,7 @@ def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
             Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge orphaned chunks")
         )
     title = f"{short_name(name)}: {format_status(row)}, {format_detail(row)}."
-    return pen.group(title, y=top, actions=actions, classes="menu" if actions else "")
+    return pen.group(title, y=top, actions=actions, classes="menu" if actions else ""), max(below + 8, y + 25)
 
 
 def _chunk_style(row: Row, chunk: Chunk) -> str:
@@ -199,6 +212,6 @@ def _draw_chunks(pen: Pen, row: Row, x: float, y: float) -> float:
             2.5,
         )
     if len(row.chunks) == total:
-        pen.label("first", x, y + 17, str(row.chunks[0].seq), "t11 ink3 num")
-        pen.label("last", x + MAX_SLOTS * STEP - 3, y + 17, str(row.chunks[-1].seq), "t11 ink3 num end")
+        pen.label("first", x, y + 17, str(row.chunks[0].seq), "t12 ink3 num")
+        pen.label("last", x + MAX_SLOTS * STEP - 3, y + 17, str(row.chunks[-1].seq), "t12 ink3 num end")
     return x + MAX_SLOTS * STEP

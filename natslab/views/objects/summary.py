@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, format_int, format_size, pluralize
-from natslab.drawing.text import short_name, shorten
+from natslab.drawing.text import short_name
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._faults import is_fault
@@ -27,9 +27,7 @@ def describe(state: State) -> tuple[str, str]:
     sentence, note = _describe_section(section)
     if bucket.unseen:
         note = "Some changes were not observed individually, so this view may lack objects, or show old ones."
-    return shorten(sentence, 850, "t16 w5"), describe_staleness(
-        state, [bucket.place], [f"OBJ_{bucket.name}"]
-    ) or note
+    return sentence, describe_staleness(state, [bucket.place], [f"OBJ_{bucket.name}"]) or note
 
 
 def _describe_section(section: Section) -> tuple[str, str]:

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.text import command, pluralize
-from natslab.drawing import glyphs
-from natslab.drawing.pen import Pen
+from natslab.drawing import boxes, glyphs
+from natslab.drawing.pen import Pen, rect
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import cross, points_path, translate_path
-from natslab.drawing.text import Run, fit, sanitize_text, text_width, wrap_runs
+from natslab.drawing.text import Run, sanitize_text, text_width
 from natslab.tape.permissions import INBOX, Violation
 from natslab.views._contract import blank_scene
 from natslab.views._rows import draw_omission
@@ -24,7 +24,8 @@ TITLE = "Permissions"
 SOURCES = "tested with real connections"
 SIMPLE = True  # after a violation, only the block with its user is drawn
 
-ROW, HEAD, CELL_OFFSET = 33, 56, 20  # row height; block heading height; from a user's centre to its cells
+ROW, CELL_OFFSET = 33, 20  # the least height of a row; from a user's centre to its cells
+MIN_LABELS, MIN_PITCH, MAX_PITCH = 180, 84, 126  # widths of the column of subjects, and of a user's column
 _PURPOSES = {INBOX: "replies", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
 
 Places = dict[str, tuple[float, float]]
@@ -36,17 +37,17 @@ def draw(state: State) -> Scene:
     scene = blank_scene(
         state, "permissions", TITLE, SOURCES if shown else "from the lab's clients", *describe(state)
     )
-    scene.width = state.width
     cell, violation = find_focus(state, shown)
     pen, y, names = Pen(), 120.0, shown_users(state)
     places: Places = {}
-    per_block = 6 if state.width == WIDTH else 3
+    per_block = _plan_columns(state)[0]
     if not state.detail:
         names = _select_users(state, shown, per_block)
         shown = [c for c in shown if c.user in names]
     for first in range(0, len(names), per_block):
-        places |= _draw_block(pen, state, shown, names[first : first + per_block], y, cell)
-        y += HEAD + ROW * len(state.matrix.subjects) + 14
+        block, y = _draw_block(pen, state, shown, names[first : first + per_block], y, cell)
+        places |= block
+        y += 14
     if cell is not None and violation is not None:
         _draw_request_link(pen, shown, places, cell, violation)
     for c in shown:
@@ -77,6 +78,13 @@ def draw(state: State) -> Scene:
     return scene
 
 
+def _plan_columns(state: State) -> tuple[int, float]:
+    """Return how many users a block has, and the width of a user's column. Long names need wider ones."""
+    longest = max((text_width(sanitize_text(name), "t13 w6") for name in shown_users(state)), default=0)
+    pitch = min(MAX_PITCH, max(109 if state.width == WIDTH else MIN_PITCH, longest + 10))
+    return int((state.width - 48 - MIN_LABELS) // pitch), pitch
+
+
 def _select_users(state: State, shown: list[Cell], per_block: int) -> list[str]:
     """Return the users in the block of the explained cell if there is a violation, or else all users."""
     names, cell = shown_users(state), find_focus(state, shown)[0]
@@ -89,37 +97,40 @@ def _select_users(state: State, shown: list[Cell], per_block: int) -> list[str]:
 
 def _draw_block(
     pen: Pen, state: State, shown: list[Cell], names: list[str], top: float, lit: Cell | None
-) -> Places:
-    """Draw the headings and subject rows for the users `names`; return their cells' positions by key.
+) -> tuple[Places, float]:
+    """Draw the headings and subject rows for the users `names`; return their cells' positions, and the end.
 
     The column of the cell `lit` is highlighted.
     """
-    right, subjects, wide = state.width - 24, state.matrix.subjects, state.width == WIDTH
-    pitch = 109 if wide else 84
+    right, subjects, (per_block, pitch) = state.width - 24, state.matrix.subjects, _plan_columns(state)
     longest = max(text_width(sanitize_text(subject), "t12 mono") for subject in subjects)
-    left = min(max(222, longest + 100), right - pitch * min(len(shown_users(state)), 6 if wide else 3))
+    left = min(max(222, longest + 100), right - pitch * min(len(shown_users(state)), per_block))
     middles = {user: left + pitch * (i + 0.5) for i, user in enumerate(names)}
-    suffix = "" if names[0] == shown_users(state)[0] else f"@{names[0]}"
+    suffix, first = "" if names[0] == shown_users(state)[0] else f"@{names[0]}", len(pen.marks)
+    titles = {user: boxes.text(f"user/{user}/name", user, "t13 w6", "middle") for user in names}
+    y = top + 11 + max(title(pitch - 10).height for title in titles.values())
     for user, x in middles.items():
-        if lit is not None and lit.user == user:
-            pen.rect("lit", x - pitch / 2 + 4, top, pitch - 8, HEAD + ROW * len(subjects), "fill panel", 8)
         head = Pen(f"user/{user}")
-        head.label("name", x, top + 24, user, "t13 w6 middle", max_width=pitch - 10)
-        head.label("pub", x - CELL_OFFSET, top + 45, "pub", "t11 ink3 middle")
-        head.label("sub", x + CELL_OFFSET, top + 45, "sub", "t11 ink3 middle")
+        boxes.put(head, titles[user], x - pitch / 2 + 5, y - titles[user](pitch - 10).height, pitch - 10)
+        head.label("pub", x - CELL_OFFSET, y + 16, "pub", "t12 ink3 middle")
+        head.label("sub", x + CELL_OFFSET, y + 16, "sub", "t12 ink3 middle")
         pen.add(head.group(sanitize_text(f"User {user}.")))
-    pen.label(f"subjects{suffix}", 24, top + 24, "subject", "t11 ink3")
-    pen.path(f"line{suffix}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
-    rows = {subject: top + HEAD + ROW * (i + 0.5) for i, subject in enumerate(subjects)}
-    for subject, y in rows.items():
-        local = strip_api_prefix(subject)
-        purpose = next((word for start, word in _PURPOSES.items() if wide and local.startswith(start)), "")
-        row, max_width = Pen(f"subject/{subject}{suffix}"), left - 40 - text_width(purpose, "t11")
-        row.label("name", 24, y + 4, fit(subject, max_width, "t12 mono", tail=8), "t12 mono")
-        if purpose:
-            row.label("purpose", left - 8, y + 4, purpose, "t11 ink3 end")
-        pen.path(f"line/{subject}{suffix}", f"M24 {y + ROW / 2 + 0.5:g}H{right}", "edge hair")
+    pen.label(f"subjects{suffix}", 24, y + 16, "subject", "t12 ink3")
+    y += 27
+    pen.path(f"line{suffix}", f"M24 {y + 0.5:g}H{right}", "edge line")
+    rows = {}
+    for subject in subjects:
+        local, row = strip_api_prefix(subject), Pen(f"subject/{subject}{suffix}")
+        purpose = next((word for start, word in _PURPOSES.items() if local.startswith(start)), "")
+        aside = boxes.text(f"{row.key}/purpose", purpose * (state.width == WIDTH), "t12 ink3")
+        name = boxes.spread(boxes.text(f"{row.key}/name", subject, "t12 mono"), aside)
+        bottom = max(y + ROW, boxes.put(row, name, 24, y + 8, left - 32) + 8)
+        rows[subject], y = (y + bottom) / 2, bottom
+        pen.path(f"line/{subject}{suffix}", f"M24 {y + 0.5:g}H{right}", "edge hair")
         pen.add(row.group(sanitize_text(f"Subject {subject}.")))
+    if lit is not None and lit.user in middles:
+        x = middles[lit.user] - pitch / 2 + 2
+        pen.marks.insert(first, rect("lit", x, top, pitch - 4, y - top, "fill panel", 8))
     return {
         cell.key: (
             middles[cell.user] + (-CELL_OFFSET if cell.operation == "publish" else CELL_OFFSET),
@@ -127,7 +138,7 @@ def _draw_block(
         )
         for cell in shown
         if cell.user in middles
-    }
+    }, y
 
 
 def _draw_request_link(
@@ -166,17 +177,26 @@ def _draw_card(
     pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: float, tip: float
 ) -> float:
     """Draw a card of (label, text) rows that points at x = `tip` (0: nowhere); return the y below it."""
-    text, y = Pen("card"), 52
-    text.label("head", 42, 27, head, "t14 w6", max_width=state.width - 84)
-    for name, value in rows:
-        if value:
-            text.label(name, 42, y, name, "t12 ink3")
-            for i, line in enumerate(
-                wrap_runs(_style_runs(name, sanitize_text(value)), state.width - 196, 4)
-            ):
-                text.label(f"{name}/{i}", 156, y, line)
-                y += 18
-            y += 5
+    text = Pen("card")
+    lines = (
+        boxes.row(
+            (boxes.text(f"card/{name}", name, "t12 ink3"), 96),
+            (boxes.text(f"card/{name}/0", _style_runs(name, value)), None),
+            align="start",
+        )
+        for name, value in rows
+        if value
+    )
+    y = (
+        boxes.put(
+            text,
+            boxes.stack(boxes.text("card/head", head, "t14 w6"), *lines, gap=6),
+            42,
+            13,
+            state.width - 84,
+        )
+        + 18
+    )
     card = Pen("card")
     card.rect("box", 24, 0, state.width - 48, y - 5, "edge line base-raised", 10)
     if tip:

@@ -8,13 +8,14 @@ For lessons:
 """
 
 from natslab.views._faults import keeps_headline
-from natslab.views.trust.picture import SOURCES, TITLE, draw
+from natslab.views.trust.picture import FLUID, SOURCES, TITLE, draw
 from natslab.views.trust.state import State, fold, start
 from natslab.views.trust.steps import DESCRIBES_STATE, NARRATED, concerns
 from natslab.views.trust.summary import describe, table
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "NARRATED",
     "SOURCES",
     "TITLE",

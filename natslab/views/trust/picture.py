@@ -1,24 +1,26 @@
-"""Draw the trust picture: a tree from the operator through accounts to users, with an icon per link."""
+"""Draw the trust picture: the operator, its accounts and their users, with an icon on each link."""
 
 from __future__ import annotations
 
 import math
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from natslab._util.text import command
-from natslab.drawing import glyphs
-from natslab.drawing.layout import Point
+from natslab.drawing import boxes, glyphs
+from natslab.drawing.boxes import Element, Frame
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW, WIDTH, Action, Group, Legend, Scene
+from natslab.drawing.scene import Action, Legend, Mark, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import sanitize_text, short_name
+from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
 from natslab.views.trust.state import Account, Row, State
 from natslab.views.trust.summary import describe, display_name, format_fault, format_omitted, format_signature
 
 TITLE = "Trust"
 SOURCES = "from logins; reasons determined by natslab"
-PITCH, GAP = 44, 20  # pitch of users; gap between accounts
+FLUID = True
+INDENT = 46.0  # of an account below the operator, and of a user below its account
 VALID, BROKEN, IDLE, CUT_OFF = "done edge none", "dead edge none", "edge ink3 none", "edge ink3 none dash"
 ICONS = {VALID: "acked", BROKEN: "terminated"}
 PROOFS = {
@@ -33,132 +35,83 @@ PROOFS = {
 }
 
 
-class Columns(NamedTuple):
-    """The x and width of an account's box, and the x of a user's port and of its login status."""
+class _Link(NamedTuple):
+    """The line from the card of an issuer or account to the card with the key `target`."""
 
-    account: int
-    box: int
-    port: int
-    login: int = 0  # 0: the login goes under the name
-
-
-#: By width, and whether there is an operator.
-COLUMNS = {
-    (WIDTH, True): Columns(282, 140, 522, 660),
-    (WIDTH, False): Columns(24, 140, 522, 660),
-    (NARROW, True): Columns(142, 104, 320),
-    (NARROW, False): Columns(24, 112, 250),
-}
+    source: str
+    target: str
+    style: str
 
 
 def draw(state: State) -> Scene:
-    """Return the scene: the tree of operator, accounts and users, each account centred on its users."""
+    """Return the scene: the tree of operator, accounts and users, each indented below its issuer."""
     scene = blank_scene(state, "trust", TITLE, SOURCES, *describe(state))
-    scene.width = state.width
     if not (branches := state.shown()):
         return scene
-    cols, pen, links = COLUMNS[state.width, bool(state.trust.operator)], Pen(), Pen("way")
-    y = 148 if cols.login or not state.trust.operator else 172
-    placed: list[tuple[Account, float]] = []
+    operator, links, cards = state.trust.operator, list[_Link](), list[Element]()
+    if operator:
+        title = f"Operator {short_name(operator.name)}. Its JWT is in the server's configuration."
+        cards.append(_draw_holder("operator", operator, "operator", "", title=title))
+    indent = INDENT * bool(operator)
     for account, rows in branches:
-        height = PITCH * max(1, len(rows))
-        placed.append((account, y + height / 2))
-        for n, row in enumerate(rows):
-            pen.add(_draw_user(state, links, row, cols, y + height / 2, y + PITCH * (n + 0.5)))
-        y += height + GAP
-    pen.add(*(_draw_account(account, cols, middle) for account, middle in placed))
-    if state.trust.operator:
-        pen.add(_draw_operator(state.trust.operator, links, cols, placed))
-    if omitted := format_omitted(state):
-        pen.label("more", 24, y + 4, omitted, "t11 ink3")
+        cards.append(boxes.pad(_draw_account(state, account), indent, top=4))
+        if operator and account.signed:
+            links.append(_Link("operator", f"account/{account.id}", BROKEN if account.fault else VALID))
+        for row in rows:
+            cards.append(boxes.pad(_draw_user(state, row), indent + INDENT))
+            links.append(_Link(f"account/{account.id}", row.key, _link_style(row)))
+    sheet = boxes.lay_out(
+        boxes.stack(*cards, boxes.text("more", format_omitted(state), "t12 ink3")), state.width
+    )
+    lines, checks = Pen("way"), Pen()
     # Links share their first segment, so draw the valid ones on top.
-    links.marks.sort(key=lambda link: (link.classes == VALID, link.classes == BROKEN))
-    scene.marks = [*_draw_background(state, cols, placed).marks, *links.marks, *pen.marks]
-    scene.height = y + 18 * bool(omitted)
+    for link in sorted(links, key=lambda link: (link.style == VALID, link.style == BROKEN)):
+        _draw_link(lines, checks, link, sheet.frames[link.source], sheet.frames[link.target])
+    scene.marks, scene.height = [*lines.marks, *checks.marks, *sheet.marks], sheet.bottom + 12
     scene.legend = [
-        Legend("done fill", "tick", "signature verified" if state.trust.operator else "accepted"),
+        Legend("done fill", "tick", "signature verified" if operator else "accepted"),
         Legend("dead fill", "cross", "refused"),
     ]
-    if cols.login and any(row.user.valid and not row.fault for _, rows in branches for row in rows):
+    if any(row.user.valid and not row.fault for _, rows in branches for row in rows):
         scene.legend.append(Legend("flight fill", "half", "will expire"))
-    scene.controls = [action for account, _ in placed for action in _push_actions(account)]
+    scene.controls = [action for account, _ in branches for action in _push_actions(account)]
     return scene
 
 
-def _draw_background(state: State, cols: Columns, placed: list[tuple[Account, float]]) -> Pen:
-    """Return a pen with the column headings and a panel behind the accounts that the server has."""
-    pen, heads = Pen("column"), {cols.account: "account", cols.port + 14: "user"}
-    if kept := [y for account, y in placed if account.signed and account.kept]:
-        pen.rect("floor", cols.account - 10, 120, cols.box + 20, kept[-1] - 88, "edge hair base-floor", 10)
-        heads[cols.account] = f"accounts on {state.trust.server}"
-    if cols.login:
-        heads[cols.login + 16] = "last login"
-        heads |= {24: "operator"} if state.trust.operator else {cols.account + cols.box + 40: "proof"}
-    for x, head in heads.items():
-        pen.label(str(x), x, 138, head, "t11 ink3", max_width=cols.box)
-    return pen
+def _draw_link(lines: Pen, checks: Pen, link: _Link, source: Frame, target: Frame) -> None:
+    """Draw a link's line, and a tick or cross on its last segment if it is valid or broken."""
+    x, y = source.left + 12, min(target.y, target.top + 18)
+    points = [(x, source.bottom), (x, y), (target.left, y)]
+    lines.path(link.target, points_path(points, 8), link.style, 2.5 if link.style in ICONS else 1)
+    if link.style in ICONS:
+        checks.circle(f"{link.target}/halo", target.left - 15, y, 10, "fill ground")
+        checks.add(*glyphs.message(f"{link.target}/sign", ICONS[link.style], target.left - 15, y, 8))
 
 
-def _draw_link(links: Pen, key: str, start: Point, fork: float, end: Point, style: str) -> None:
-    """Draw a line from `start` to `end` that turns vertically at x = `fork`."""
-    points = dict.fromkeys([start, (fork, start[1]), (fork, end[1]), end])
-    links.path(key, points_path(list(points)), style, 2.5 if style in ICONS else 1)
+def _format_key(public: str) -> str:
+    """Return the last characters of a public key, which tell it from the others."""
+    return f"key ending {public[-4:]}"
 
 
-def _draw_check(pen: Pen, x: float, y: float, end: float, style: str) -> None:
-    """Draw a link's last segment from `x` to `end`, with a tick or cross at `x` if valid or broken."""
-    pen.path(
-        "rest", f"M{x:g} {y:g}H{end:g}", CUT_OFF if style == BROKEN else style, 2.5 if style == VALID else 1
+def _draw_holder(key: str, holder: Account, kind: str, remark: str, **fields: Any) -> Element:
+    """Return an account's or operator's card with its name and key, dashed if it is missing or faulty."""
+    public = _format_key(holder.id) if holder.signed else ""
+    heading = parts.heading(key, display_name(holder), kind, remark, public)
+    return boxes.card(
+        key, heading, parts.CLIENT if holder.kept and not holder.fault else parts.GONE, **fields
     )
-    if style in ICONS:
-        pen.circle("halo", x, y, 10.5, "fill ground")
-        pen.add(*glyphs.message(f"{pen.key}/sign", ICONS[style], x, y, 8))
 
 
-def _draw_box(pen: Pen, holder: Account, x: float, y: float, width: float) -> None:
-    """Draw an account's or operator's box with its name and key, dashed if it is missing or faulty."""
-    good = holder.kept and not holder.fault
-    pen.rect(
-        "box", x, y - 21, width, 42, f"edge base-ground {'ink2' if good else 'ink3 dash'}", 8, width=1.25
-    )
-    pen.label(
-        "name", x + 12, y + (-2 if holder.signed else 5), display_name(holder), "t14 w6", max_width=width - 16
-    )
-    if holder.signed:
-        pen.label("key", x + 12, y + 13, _short_key(holder.id), "t11 mono ink3")
-
-
-def _short_key(public: str) -> str:
-    """Return a public key shortened to its first and last four characters."""
-    return sanitize_text(f"{public[:4]}…{public[-4:]}")
-
-
-def _draw_operator(
-    operator: Account, links: Pen, cols: Columns, placed: list[tuple[Account, float]]
-) -> Group:
-    """Return the operator's box, and add a line from it to each signed account to `links`."""
-    pen = Pen("operator")
-    y = placed[(len(placed) - 1) // 2][1] if cols.login else 141
-    _draw_box(pen, operator, 24, y, 116 if cols.login else 98)
-    start, fork = ((140, y), 162) if cols.login else ((32, y + 21), 32)
-    for account, middle in placed:
-        if account.signed:
-            style = BROKEN if account.fault else VALID
-            _draw_link(links, f"account/{account.id}", start, fork, (cols.account - 60, middle), style)
-    return pen.group(f"Operator {short_name(operator.name)}. Its JWT is in the server's configuration.")
-
-
-def _draw_account(account: Account, cols: Columns, y: float) -> Group:
-    """Return an account's box with its signature check, any fault, and a Push action if needed."""
-    pen, title = Pen(f"account/{account.id}"), short_name(display_name(account))
+def _draw_account(state: State, account: Account) -> Element:
+    """Return an account's card with any fault of its JWT, and a Push action if needed."""
+    title, remarks = short_name(display_name(account)), list[str]()
     if account.signed:
-        _draw_check(pen, cols.account - 60, y, cols.account, BROKEN if account.fault else VALID)
         title += f": {format_signature(account)}"
+        remarks += [f"on {state.trust.server}"] * account.kept
         if account.fault or account.stale:
-            problem = account.fault.label.removesuffix(" account") if account.fault else "old JWT"
-            pen.label("why", cols.account - 60, y + 25, problem, "t12 w6 middle", max_width=96)
-    _draw_box(pen, account, cols.account, y, cols.box)
-    return pen.group(f"{title}.", actions=_push_actions(account))
+            remarks.append(account.fault.label.removesuffix(" account") if account.fault else "old JWT")
+    key, actions = f"account/{account.id}", _push_actions(account)
+    return _draw_holder(key, account, "account", ", ".join(remarks), title=f"{title}.", actions=actions)
 
 
 def _push_actions(account: Account) -> list[Action]:
@@ -178,42 +131,36 @@ def _link_style(row: Row) -> str:
     return BROKEN if row.refused else VALID if row.outcome in ("connected", "accepted") else IDLE
 
 
-def _draw_user(state: State, links: Pen, row: Row, cols: Columns, middle: float, y: float) -> Group:
-    """Return a user's mark with its name, method and login status, and add its line to `links`."""
-    pen, user, style, left = Pen(row.key), row.user, _link_style(row), cols.account + cols.box
-    _draw_link(links, row.key, (left, middle), left + 24, (cols.port - 26, y), style)
-    _draw_check(pen, cols.port - 26, y, cols.port, style)
-    pen.add(glyphs.port(f"{row.key}/port", cols.port, y, strong=style == VALID))
-    x, max_width = cols.port + 14, (cols.login or state.width) - cols.port - 28
-    pen.label("name", x, y - 1, row.name, "t13 ink3" if style == CUT_OFF else "t13 w6", max_width=max_width)
-    method = f"role {user.role}" if user.role else _short_key(user.id) if user.issuer else user.method
-    if cols.login:
-        pen.label("how", x, y + 14, method, "t11 mono ink3", max_width=max_width)
-        _draw_login(pen, row, cols.login, y, state.now)
-        if not state.trust.operator:
-            pen.label("proof", left + 40, y - 7, PROOFS.get(user.method, user.method), "t12 ink2")
-    else:
-        status = ("" if state.trust.operator else f"{method}: ") + (
-            format_fault(row.fault) if row.fault else row.outcome
-        )
-        pen.label("how", x, y + 14, status, "t12 w6" if row.fault else "t12 ink2", max_width=max_width)
+def _draw_user(state: State, row: Row) -> Element:
+    """Return a user's card with its name, how it proves its identity, and the outcome of its last login."""
+    key, user = row.key, row.user
+    method = f"role {user.role}" if user.role else _format_key(user.id) if user.issuer else user.method
+    if not state.trust.operator and user.method in PROOFS:
+        method += f": {PROOFS[user.method]}"
+    name = boxes.text(f"{key}/name", row.name, "t13 ink3" if _link_style(row) == CUT_OFF else "t13 w6")
+    who = boxes.wrap(name, boxes.text(f"{key}/how", method, "t12 ink3"), line_gap=0)
     finding = f"{row.fault.why}. {row.fault.fix}" if row.fault else f"last login: {row.outcome}."
-    return pen.group(sanitize_text(f"{row.name}: {finding}"))
+    content = boxes.spread(who, _draw_login(row, state.now))
+    return boxes.card(key, content, parts.PLAIN, title=sanitize_text(f"{row.name}: {finding}"))
 
 
-def _draw_login(pen: Pen, row: Row, x: float, y: float, now: float) -> None:
-    """Draw a user's last login outcome with its fault, or with the time until its JWT expires."""
-    detail = format_fault(row.fault) if row.fault else ""
-    if row.refused:
-        pen.add(*glyphs.message(f"{row.key}/refused", ICONS[BROKEN], x, y, 7.5))
-    elif row.user.valid and not row.fault:
+def _draw_login(row: Row, now: float) -> Element:
+    """Return a user's last login outcome with its fault, or with the time until its JWT expires."""
+    detail, level = format_fault(row.fault) if row.fault else "", None
+    if row.user.valid and not (row.fault or row.refused):
         since, until = row.user.valid
         remaining = max(0.0, until - now)
         level = round(min(1, remaining / max(1, until - since)), 2)
-        pen.add(*glyphs.message(f"{row.key}/valid", "flight", x, y, 7.5, level=level))
         units = (("days", 86400), ("h", 3600), ("min", 60))
         unit, seconds = next((u for u in units if remaining > 2 * u[1]), ("s", 1))
         detail = f"{math.ceil(remaining / seconds)} {unit} left"
-    pen.label("login", x + 16, y + (-1 if detail else 4), row.outcome, "t12 ink2", max_width=WIDTH - x - 36)
-    if detail:
-        pen.label("why", x + 16, y + 14, detail, "t12 w6", max_width=WIDTH - x - 36)
+
+    def draw_icon(at: Frame) -> list[Mark]:
+        name, glyph = ("refused", ICONS[BROKEN]) if row.refused else ("valid", "flight")
+        return glyphs.message(f"{row.key}/{name}", glyph, at.x, at.y, 7, level=level)
+
+    icon = boxes.figure(17, draw_icon, width=15) if row.refused or level is not None else None
+    outcome = boxes.text(
+        f"{row.key}/login", row.outcome if icon else f"last login: {row.outcome}", parts.REMARK
+    )
+    return boxes.wrap(icon, outcome, boxes.text(f"{row.key}/why", detail, "t12 w6"), line_gap=0)

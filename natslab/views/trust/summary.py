@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.drawing.text import first_fitting, fit, short_name
+from natslab.drawing.text import first_fitting, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._counts import Count
 from natslab.views.trust.state import Account, Fault, State
@@ -44,7 +44,7 @@ def describe(state: State) -> tuple[str, str]:
         )
         return describe_outage(state) or nothing, ""
     sentence, note = _describe_notable(state) or _describe_healthy(state)
-    return fit(sentence, 850, "t16 w5"), describe_staleness(state) or fit(note, 850, "t13")
+    return sentence, describe_staleness(state) or note
 
 
 def _describe_notable(state: State) -> tuple[str, str] | None:

@@ -644,8 +644,8 @@ def test_host_can_request_reduced_motion_and_larger_text(open_stage):
         " document.dispatchEvent(new Event('natslab:wishes')); }"
     )
     assert stage.root.evaluate(unit) == 1.5
-    # The view's text is scaled too, so only the narrow layout fits.
-    assert stage.sent("hello")[-1] == {"op": "hello", "narrow": True}
+    # The view's text is scaled too, so only a narrower layout fits.
+    assert stage.sent("hello")[-1] == {"op": "hello", "width": 600}
     assert (
         stage.root.locator(".nl-toggle").first.evaluate("e => getComputedStyle(e).transitionDuration") == "0s"
     )

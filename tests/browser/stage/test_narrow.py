@@ -1,18 +1,20 @@
-"""In a narrow container, the renderer requests the narrow layout, which fits without horizontal scrolling."""
+"""The renderer requests a layout for its width, which fits without being scaled down or scrolled."""
 
 from __future__ import annotations
 
 from xml.etree import ElementTree
 
 import pytest
+from msgspec.structs import replace
 
 from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import legend_marks
 from natslab.drawing.scene import NARROW, WIDTH, Path, Scene, walk
 from natslab.drawing.svg import to_svg
-from natslab.views import raft
-from tests.browser.stage.conftest import StagePage, full
+from natslab.views import raft, routing
+from tests.browser.stage.conftest import StagePage, cursor, full
 from tests.views.rafts import Rig
+from tests.views.routings import shop
 
 pytestmark = pytest.mark.browser
 
@@ -58,22 +60,22 @@ def resize(stage: StagePage, width: int) -> list[dict[str, object]]:
 
 
 @pytest.mark.parametrize("servers", [3, 5, 7])
-@pytest.mark.parametrize("width", [440, 450, 530, 700])
-def test_narrow_layout_is_fully_visible(open_stage, width, servers):
-    stage = open_stage(full(picture(servers)), width=width)
-    assert stage.sent("hello") == [{"op": "hello", "narrow": True}]
+@pytest.mark.parametrize(("width", "layout"), [(440, 440), (530, 520), (700, 700)])
+def test_narrow_layout_is_fully_visible(open_stage, width, layout, servers):
+    stage = open_stage(full(picture(servers, layout)), width=width)
+    assert stage.sent("hello") == [{"op": "hello", "width": layout}]
     stage.root.focus()
     stage.settled()
     assert stage.page.evaluate(OUTSIDE) == []
     assert stage.page.evaluate(SCROLLS) == []
     assert stage.page.evaluate(UNDER) == []
-    assert stage.page.evaluate(SMALLEST) >= 10
+    assert stage.page.evaluate(SMALLEST) >= 12
     assert stage.errors == []
 
 
 def test_renderer_draws_the_same_marks_as_the_svg(open_stage):
     scene = picture()
-    stage = open_stage(full(scene), width=450)
+    stage = open_stage(full(scene), width=490)
     stage.settled()
     drawn = stage.page.evaluate(
         "() => Object.fromEntries([...document.querySelectorAll('.natslab svg [data-key]')]"
@@ -95,37 +97,42 @@ def test_renderer_draws_the_same_marks_as_the_svg(open_stage):
 
 
 def test_resize_switches_layout_with_hysteresis(open_stage):
-    stage = open_stage(full(picture()), width=450)
-    for width, said in (
-        (700, None), (735, None), (760, {"op": "hello"}), (725, None), (710, {"op": "hello", "narrow": True}),
-        (730, None), (900, {"op": "hello"}),
-    ):  # fmt: skip
-        assert resize(stage, width) == ([said] if said else []), width
+    stage = open_stage(full(picture()), width=490)
+    for width, layout in (
+        (500, None),
+        (520, 520),
+        (516, None),
+        (510, 500),
+        (520, None),
+        (900, 900),
+        (1300, None),
+    ):
+        assert resize(stage, width) == ([{"op": "hello", "width": layout}] if layout else []), width
     stage.emit(full(picture(width=WIDTH), seq=2))
     stage.settled()
-    box = stage.page.evaluate("document.querySelector('.nl-picture').getAttribute('viewBox')")
-    assert box.split()[:3] == ["0", "44", str(WIDTH)]
     assert stage.page.evaluate(OUTSIDE) == []
-    resize(stage, 450)
+    resize(stage, 490)
     stage.emit(full(picture(), seq=3))
     stage.settled()
     assert stage.page.evaluate(OUTSIDE) == []
 
 
-def test_view_without_a_narrow_layout_scrolls(open_stage):
+def test_a_scene_that_is_too_wide_scrolls(open_stage):
     stage = open_stage(full(picture(width=WIDTH)), width=450)
     stage.settled()
     wide = stage.page.evaluate("document.querySelector('.nl-picture').getBoundingClientRect().width")
-    assert wide == 720
+    assert wide == WIDTH
     assert any("nl-scroll" in name for name in stage.page.evaluate(SCROLLS))
 
 
-@pytest.mark.parametrize(
-    ("width", "height", "is_narrow"), [(800, 300, True), (900, 500, False), (900, 800, True)]
-)
-def test_simple_level_is_wide_only_in_a_wide_and_low_pane(open_stage, width, height, is_narrow):
-    setup = f"document.getElementById('host').style.height = '{height}px'"
-    stage = open_stage(full(picture()), width=width, pane=True, setup=setup)
-    stage.page.evaluate("nextFrame(4)")
-    assert stage.sent("hello") == [{"op": "hello", "simple": True, **({"narrow": True} if is_narrow else {})}]
-    assert resize(stage, 1200) == [{"op": "hello", "simple": True}] * is_narrow
+def test_more_detail_scrolls_a_pane_to_what_it_adds(open_stage):
+    story = shop()
+    story.pub("shop", "orders.eu.new")
+    simple, detailed = (routing.draw(replace(story.state, width=540, detail=each)) for each in (False, True))
+    setup = "document.getElementById('host').style.height = '500px'"
+    stage = open_stage(full(simple, at=cursor(levels=True)), width=548, pane=True, setup=setup)
+    assert stage.page.evaluate(SMALLEST) >= 12
+    stage.root.get_by_role("button", name="More detail").click()
+    stage.emit(full(detailed, seq=2))
+    frame, title = stage.root.locator(".nl-body").bounding_box(), stage.mark("trace/title").bounding_box()
+    assert frame["y"] < title["y"] < frame["y"] + frame["height"] - 100
