@@ -21,7 +21,7 @@ root => {
   texts.forEach((t, i) => {
     const frame = t.el.ownerSVGElement.getBoundingClientRect();
     if (t.size < MIN_SIZE) faults.push(`small: "${t.words}" has ${t.size.toFixed(1)} px`);
-    if (/[^\s“(]…|…[^\s”),]/u.test(t.words)) faults.push(`cut: "${t.words}"`);
+    if (/[^\s“({]…|…[^\s”),]/u.test(t.words)) faults.push(`cut: "${t.words}"`);
     if (t.left < frame.left - TOLERANCE || t.right > frame.right + TOLERANCE || t.bottom > frame.bottom + TOLERANCE) faults.push(`outside: "${t.words}"`);
     for (const u of texts.slice(i + 1)) {
       if (u.el.ownerSVGElement === t.el.ownerSVGElement && Math.min(t.right, u.right) - Math.max(t.left, u.left) > TOLERANCE && Math.min(t.bottom, u.bottom) - Math.max(t.top, u.top) > TOLERANCE) {

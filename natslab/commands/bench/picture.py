@@ -7,15 +7,16 @@ import re
 from typing import TYPE_CHECKING, Literal
 
 from natslab._util.text import format_int, format_wait
+from natslab.drawing import boxes
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import Legend, Scene
-from natslab.drawing.text import fit, text_width, wrap_runs
+from natslab.drawing.scene import PICTURE_WIDTH, Legend, Scene
+from natslab.drawing.text import text_width, wrap_runs
 from natslab.tools.bench.meter import BUCKETS_PER_DECADE, WINDOW, Meter
 
 if TYPE_CHECKING:
     from natslab.commands.bench.results import Measured
 
-_LEFT, _RIGHT = 24.0, 700.0  # the plot area; labels go to its right
+_LEFT, _RIGHT = 24.0, 410.0  # the plot area; labels go to its right
 _MAX_BARS = 110
 _MAX_BAR_WIDTH = 14.0  # a few wide bars would look like one solid block
 _GROUPED_NUMBER = re.compile(r"(?<!\S)\d{1,3}(?:,\d{3})+\b")
@@ -41,16 +42,11 @@ def draw_benchmark(run: Measured) -> Scene:
         y = _draw_throughput(pen, run, y)
     elif run.rate:
         took = format_wait(round(run.seconds * 1e9))
-        _draw_title(
-            pen, "course", y, "Messages per second", f"{took} is too short for a chart; increase --msgs"
-        )
+        _draw_title(pen, "course", y, "Messages per second", f"{took} is too short; increase --msgs")
         y += 38
     if run.meter.waits:
         y = _draw_latencies(pen, run, y)
-    y = _draw_notes(pen, run, y)
-    pen.rect("ground", _LEFT, y, 852, 48, "panel2 fill", 8)
-    pen.label("line", 40, y + 20, f"%{run.line}", "t12 mono", max_width=820)
-    pen.label("where", 40, y + 38, f"{run.where}. Results vary between machines.", "t11 ink3", max_width=820)
+    y = boxes.put(pen, _draw_notes(run), _LEFT, y - 14, PICTURE_WIDTH - 2 * _LEFT)
     headline = "There were too few messages to measure a rate."
     if run.rate:
         headline = f"{format_rate(run.rate)} messages per second."
@@ -59,11 +55,12 @@ def draw_benchmark(run: Measured) -> Scene:
     return Scene(
         view="bench",
         title="Benchmark",
-        height=y + 60,
+        height=y + 12,
+        width=PICTURE_WIDTH,
         lab=run.lab,
         servers=run.servers,
         sentence=[(headline, "")],
-        note=[(fit(_space_thousands(f"{run.did}."), 852, "t13"), "")],
+        note=[(_space_thousands(f"{run.did}."), "")],
         marks=pen.marks,
         legend=[Legend(*_LEGEND_STYLES[word], word, count) for word, count in run.counts.items()],
     )
@@ -103,12 +100,12 @@ def _draw_throughput(pen: Pen, run: Measured, y: float) -> float:
             )
     pen.path("course/base", f"M{_LEFT:g} {base:g}H{_RIGHT:g}", "edge hair")
     duration = len(rates) * tenths / 10
-    step = next(s for s in (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200) if duration / s <= 9)
+    step = next(s for s in (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200) if duration / s <= 7)
     for i in range(int(duration / step) + 1):
         x = _LEFT + (_RIGHT - _LEFT) * i * step / duration
         anchor = "" if i == 0 else "end" if x > _RIGHT - 20 else "middle"
         pen.label(
-            f"course/at/{i}", x, base + 17, f"{i * step:g} s" if i else "0", f"t11 ink3 {anchor}".strip()
+            f"course/at/{i}", x, base + 17, f"{i * step:g} s" if i else "0", f"t12 ink3 {anchor}".strip()
         )
     means = {"this run": run.rate, **run.beside}
     label_y = base
@@ -118,9 +115,11 @@ def _draw_throughput(pen: Pen, run: Measured, y: float) -> float:
         d = f"M{_LEFT:g} {line_y:.1f}H{_RIGHT:g}"
         pen.path(f"course/{name}/under", d, "edge ground", 4)
         pen.path(f"course/{name}", d, "edge ink" if is_this_run else "edge ink2", 1.5 if is_this_run else 1)
-        label_y = min(line_y + 5, label_y - 17)  # keep the labels of close lines apart
+        label_y = min(line_y + 5, label_y - 19)  # keep the labels of close lines apart
         label = [(format_rate(rate), "t14 w6"), (f"  {name}", "t12" if is_this_run else "t12 ink2")]
-        pen.label(f"course/{name}/words", _RIGHT + 12, label_y, label)
+        words, width = boxes.text(f"{pen.key}/course/{name}/words", label), PICTURE_WIDTH - _RIGHT - 20
+        label_y -= words(width).height - 19
+        boxes.put(pen, words, _RIGHT + 12, label_y - 14, width)
     return base + 52
 
 
@@ -176,20 +175,20 @@ def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
             if _LEFT <= x <= _RIGHT and x - last_x >= 60:
                 anchor = "" if x < _LEFT + 20 else " end" if x > _RIGHT - 20 else " middle"
                 label = format_wait(digit * 10**power)
-                pen.label(f"answers/at/{power}/{digit}", x, base + 17, label, f"t11 ink3{anchor}")
+                pen.label(f"answers/at/{power}/{digit}", x, base + 17, label, f"t12 ink3{anchor}")
                 pen.path(f"answers/tick/{power}/{digit}", f"M{x:.1f} {base:g}v4", "edge hair")
                 last_x = x
     used_x = _LEFT - 8
     crowded = []  # labels that do not fit above the bars
     for name, ns in [*((n, meter.percentile(p)) for n, p in PERCENTILES.items()), ("max", meter.longest)]:
         x = min(_RIGHT, _LEFT + (math.log10(max(ns, 1)) * 20 - first) * width)
-        label_width = max(text_width(name, "t11"), text_width(format_wait(ns), "t12 w6")) + 10
+        label_width = max(text_width(name, "t12"), text_width(format_wait(ns), "t12 w6")) + 10
         if x - label_width < used_x:
-            crowded.append([(f"{name}  ", "t11 ink3"), (format_wait(ns), "t12 w6")])
+            crowded.append([(f"{name}  ", "t12 ink3"), (format_wait(ns), "t12 w6")])
             continue
         pen.path(f"answers/{name}/under", f"M{x:.1f} {y + 16:g}V{base:g}", "edge ground", 3.5)
         pen.path(f"answers/{name}", f"M{x:.1f} {y + 16:g}V{base:g}", "edge ink", 1.25)
-        pen.label(f"answers/{name}/name", x - 5, y + 26, name, "t11 ink3 end")
+        pen.label(f"answers/{name}/name", x - 5, y + 26, name, "t12 ink3 end")
         pen.label(f"answers/{name}/time", x - 5, y + 41, format_wait(ns), "t12 w6 end")
         used_x = x
     for i, line in enumerate([*crowded, *wrap_runs([(_space_thousands(run.loop), "t12 ink2")], 160, 6)]):
@@ -197,14 +196,15 @@ def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
     return base + 52
 
 
-def _draw_notes(pen: Pen, run: Measured, y: float) -> float:
-    """Draw the receivers' results and the run's notes, one per line, and return the y below them.
-
-    With nothing to draw, return `y` - 12.
-    """
+def _draw_notes(run: Measured) -> boxes.Element:
+    """Return the receivers' results and the run's notes, above its command and where it ran."""
     lines = [line for receiver in run.receivers for line in receiver.text().splitlines()]
-    for i, line in enumerate([*lines, *(f"Note: {note}" for note in run.notes)]):
-        pen.label(f"more/{i}", _LEFT, y + 18 * i, _space_thousands(line), "t12 ink2", max_width=852)
-        if i == len(lines) + len(run.notes) - 1:
-            return y + 18 * i + 18
-    return y - 12
+    lines += [f"Note: {note}" for note in run.notes]
+    notes = (
+        boxes.text(f"bench/more/{i}", _space_thousands(line), "t12 ink2") for i, line in enumerate(lines)
+    )
+    where = boxes.text("bench/where", f"{run.where}. Results vary between machines.", "t12 ink3")
+    origin = boxes.stack(boxes.text("bench/line", f"%{run.line}", "t12 mono"), where, gap=1)
+    return boxes.stack(
+        boxes.stack(*notes, gap=1), boxes.panel("bench/ground", origin, "panel2 fill", radius=8), gap=10
+    )

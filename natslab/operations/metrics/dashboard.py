@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from natslab._util.text import format_elapsed, format_int, format_size
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import Scene
+from natslab.drawing.scene import PICTURE_WIDTH, Scene
 from natslab.operations.metrics.scraping.rules import Rule
 from natslab.operations.metrics.scraping.samples import Scrape
 
@@ -81,7 +81,9 @@ class Dashboard:
 
     def draw(self, board: Scene) -> Scene:
         """Return a scene with all charts, with the header of `board`, the alerts view's scene."""
-        scene = Scene(view="dashboard", title="Dashboard", height=446, sources=board.sources)
+        scene = Scene(
+            view="dashboard", title="Dashboard", height=620, width=PICTURE_WIDTH, sources=board.sources
+        )
         scene.lab, scene.servers, scene.is_attached = board.lab, board.servers, board.is_attached
         times = [t for t, _ in self._points(PANELS["Servers"][0])]
         span = max(1, times[-1] - times[0])
@@ -91,7 +93,7 @@ class Dashboard:
             pen = Pen(f"panel/{i}")
             pen.label("title", 0, 0, title, "t13 w6")
             self._draw_chart(pen, curves, times[0], span)
-            scene.marks.append(pen.group(title, x=24 + i % 3 * 296, y=124 + i // 3 * 192))
+            scene.marks.append(pen.group(title, x=24 + i % 2 * 292, y=132 + i // 2 * 180))
         return scene
 
     def _draw_chart(self, pen: Pen, curves: list[Curve], start: float, span: float) -> None:
@@ -99,10 +101,10 @@ class Dashboard:
         lines = {curve: self._points(curve) for curve in curves}
         top, floor = max(1, *(v for points in lines.values() for _, v in points)), CHART_HEIGHT + 10
         formatter = format_size if curves[0].metric.endswith("bytes") else format_int
-        pen.label("top", CHART_WIDTH, 0, f"scale: 0 to {formatter(round(top))}", "t11 ink3 num end")
+        pen.label("top", CHART_WIDTH, 0, f"0 to {formatter(round(top))}", "t12 ink3 num end")
         if curves[0].rate:
-            note = "includes monitoring and other system traffic"
-            pen.label("note", 0, floor + 20 + 18 * len(curves), note, "t11 ink3", max_width=CHART_WIDTH)
+            note = "includes system traffic"
+            pen.label("note", 0, floor + 20 + 18 * len(curves), note, "t12 ink3")
         pen.path("frame", f"M0 10H{CHART_WIDTH}M0 {floor}H{CHART_WIDTH}", "edge line")
         for i, (curve, points) in enumerate(lines.items()):
             d = "L".join(

@@ -6,9 +6,9 @@ import math
 from typing import NamedTuple
 
 from natslab._util.text import format_wait, pluralize
+from natslab.drawing import boxes
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
-from natslab.drawing.text import fit
 from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
 from natslab.views._contract import blank_scene
 from natslab.views._rows import draw_omission
@@ -39,28 +39,30 @@ def draw(state: State) -> Scene:
     """Return the scene: a row per run with its throughput bar and, if it was timed, its histogram."""
     describe = summary.describe if state.mode == "live" else summary.describe_latest
     scene = blank_scene(state, "latency", TITLE, SOURCES, *describe(state))
-    scene.width = state.width
     if not state.runs:
         return scene
     bins = [bucket for run in state.runs.values() for bucket, _ in run.histogram]
     powers = range(min(bins) // BINS_PER_DECADE, max(bins) // BINS_PER_DECADE + 2) if bins else range(0)
-    axis = _Axis(powers, state.width - (220 if state.width == WIDTH else 130))
+    axis = _Axis(powers, state.width - (220 if state.width == WIDTH else 136))
     left, right = axis.right + 24 if bins else 24, state.width - 24  # ends of the throughput bars
     pen = Pen("axis")
-    for power in powers[:: 2 if len(powers) * 70 > axis.right else 1]:
+    for power in powers[:: 2 if len(powers) * 76 > axis.right else 1]:
         side = "" if power == powers[0] else " end" if power == powers[-1] else " middle"
-        pen.label(str(power), axis.x(power), TOP - 9, format_wait(10**power), f"t11 ink3{side}")
-    pen.label("rate", right, TOP - 9, "msgs/s", "t11 ink3 end")
+        pen.label(str(power), axis.x(power), TOP - 9, format_wait(10**power), f"t12 ink3{side}")
+    pen.label("rate", right, TOP - 9, "msgs/s", "t12 ink3 end")
     scene.marks += pen.marks
     top, fastest = TOP, max(run.rate for run in state.runs.values())
     runs = list(state.runs.items())[0 if state.detail else -SIMPLE_RUNS :]
     brief = not state.detail and sum(bool(run.percentiles) for _, run in runs) > SIMPLE_FULL_RUNS
     for number, run in runs:
         pen = Pen(f"run/{number}")
-        pen.path("rule", f"M24 0.5H{right}", "edge hair")
-        label = fit(" ".join(run.words), right - 195, "t12 mono")
-        pen.label("of", 24, 21, [(f"Run {number}  ", "t13 w6"), (label, "t12 mono")])
-        pen.label("rate", right, 21, summary.format_rate(run), "t13 w6 num end")
+        name = [(f"Run {number}  ", "t13 w6"), (" ".join(run.words), "t12 mono")]
+        rate = boxes.text(f"{pen.key}/rate", summary.format_rate(run), "t13 w6 num")
+        heading = boxes.spread(boxes.text(f"{pen.key}/of", name), rate)
+        extra = heading(right - 24).height - 18  # a long command grows upwards from the chart
+        top += extra
+        pen.path("rule", f"M24 {0.5 - extra}H{right}", "edge hair")
+        boxes.put(pen, heading, 24, 8 - extra, right - 24)
         pen.rect("track", left, 32, right - left, 10, "fill panel2", 2)
         if run.rate:
             pen.rect("bar", left, 32, max(2, (right - left) * run.rate / fastest), 10, "fill ink3", 2)
@@ -69,9 +71,9 @@ def draw(state: State) -> Scene:
             if not brief:
                 _draw_percentiles(pen, run)
             remark = f"p99 {format_wait(run.percentiles['p99'])}" if brief else run.loop
-            pen.label("loop", right, BASE, remark, "t11 ink2 end")
+            pen.label("loop", right, BASE, remark, "t12 ink2 end")
         elif bins:
-            pen.label("untimed", 24, 41, "latency was not measured", "t11 ink3")
+            pen.label("untimed", 24, 41, "latency was not measured", "t12 ink3")
         scene.marks.append(pen.group(f"Run {number}: {pluralize(run.count, 'message')}.", y=top))
         top += (78 if brief else 102) if run.percentiles else 56
     scene.height = top + 4
@@ -109,5 +111,5 @@ def _draw_histogram(pen: Pen, run: Benchmark, axis: _Axis) -> None:
 def _draw_percentiles(pen: Pen, run: Benchmark) -> None:
     """Draw the line of percentiles below a run's histogram."""
     for i, name in enumerate(summary.PERCENTILES):
-        figure = [(f"{name} ", "t11 ink3"), (format_wait(run.percentiles[name]), "t12 w6")]
-        pen.label(f"{name}/time", 24 + 108 * i, BASE + 30, figure)
+        figure = [(f"{name} ", "t12 ink3"), (format_wait(run.percentiles[name]), "t12 w6")]
+        pen.label(f"{name}/time", 24 + 110 * i, BASE + 30, figure)

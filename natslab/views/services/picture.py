@@ -7,11 +7,12 @@ from itertools import groupby
 from typing import NamedTuple
 
 from natslab._util.text import command, format_int, format_wait
+from natslab.drawing import boxes
 from natslab.drawing.glyphs import legend_glyph, port
-from natslab.drawing.pen import Pen, label, rect
+from natslab.drawing.pen import Pen, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import cross, px
-from natslab.drawing.text import fit, sanitize_text, text_width
+from natslab.drawing.text import sanitize_text, text_width
 from natslab.views._contract import blank_scene
 from natslab.views.services import summary
 from natslab.views.services.fold import MAX_ANSWERS
@@ -58,7 +59,6 @@ def draw(state: State) -> Scene:
         "from service stats" if state.is_attached else SOURCES,
         *summary.describe(state),
     )
-    scene.width = state.width
     services = select_services(state)
     if not services:
         return scene
@@ -73,19 +73,16 @@ def draw(state: State) -> Scene:
         foot = f"time from request to reply, up to {MAX_ANSWERS} recent replies per row"
     else:
         foot = "counts as last reported by the instances"
-    scene.marks.append(
-        label("all", scene.width - 24, scene.height + 6, foot, "t12 ink3 end", max_width=scene.width - 48)
+    shares = "percentages show each version's share of the requests"
+    shares += ", without the earliest instances" * state.has_forgotten
+    has_shares = any(mark.key.endswith("/share") for mark in scene.marks)
+    notes = (
+        boxes.text(key, text, "t12 ink3", "end")
+        for key, text in (("all", foot), ("shares", shares * has_shares))
     )
-    scene.height += 20
-    if any(mark.key.endswith("/share") for mark in scene.marks):
-        text = "percentages show each version's share of the requests"
-        text += ", without the earliest instances" * state.has_forgotten
-        scene.marks.append(
-            label(
-                "shares", scene.width - 24, scene.height + 4, text, "t12 ink3 end", max_width=scene.width - 48
-            )
-        )
-        scene.height += 18
+    sheet = boxes.lay_out(boxes.stack(*notes, gap=0), scene.width, scene.height - 7)
+    scene.marks += sheet.marks
+    scene.height = sheet.bottom + 10
     scene.legend = _build_legend(drawn)
     return scene
 
@@ -108,93 +105,140 @@ def _draw_service(scene: Scene, hull: ServicePanel, decades: tuple[int, int]) ->
     left, per_band = (222, 2 if len(hull.subjects) > 1 else 1) if wide else (184, 1)
     pitch = (scene.width - 32 - left) / per_band
     blocks = [
-        Block(i, subject, left + i % per_band * pitch, left + (i % per_band + 1) * pitch - 24, *decades)
+        Block(
+            i,
+            subject,
+            left + i % per_band * pitch,
+            left + (i % per_band + 1) * pitch - (36 if wide else 24),
+            *decades,
+        )
         for i, subject in enumerate(hull.subjects)
     ]
     pen = Pen(f"service/{hull.rows[0].key}")
     queues = sorted({e.queue for e in endpoints_of(hull.rows)} - {""})
-    pen.label("name", 40, top + 27, hull.service, "t14 w6", max_width=left - 48)
-    groups = ""
-    if queues:
-        groups = f"queue group {queues[0]}" if len(queues) == 1 else f"{len(queues)} queue groups"
-        pen.label("queue", 40, top + 47, groups, "t12 ink2", max_width=left - 44)
-    if blocks and any(row.version for row in hull.rows) and 40 + text_width(groups, "t12") < left - 63:
-        pen.label("versions", left - 51, top + 47, "version", "t11 ink3")
-    rows, y = [], top
+    groups = f"queue group {queues[0]}" if len(queues) == 1 else f"{len(queues)} queue groups" * bool(queues)
+    title = (
+        boxes.text(f"{pen.key}/name", hull.service, "t14 w6"),
+        boxes.text(f"{pen.key}/queue", groups, "t12 ink2"),
+    )
+    rows, y = [], boxes.put(pen, boxes.wrap(*title, line_gap=0), 40, top + 10, scene.width - 80)
+    # A name that is too long for its column gets lines of its own above its row.
+    names = {each.key: _draw_name("", each, len(queues) > 1)(scene.width - 97) for each in hull.rows}
+    lifts = {key: (name.height - 2) * (name.width > left - 124) for key, name in names.items()}
     for first in range(0, max(1, len(blocks)), per_band):
         band = blocks[first : first + per_band]
-        y += 56 if band else 36
+        subjects = [
+            boxes.text(f"{pen.key}/{block.number}/subject", block.subject, "t12 mono w6") for block in band
+        ]
+        places = [(block.left - 8, pitch - 8) if wide else (40, scene.width - 80) for block in band]
+        y = (
+            max(
+                (
+                    boxes.put(pen, each, x, y + 4, width)
+                    for each, (x, width) in zip(subjects, places, strict=True)
+                ),
+                default=y - 22,
+            )
+            + 22
+        )
+        if band and not first and any(row.version for row in hull.rows):
+            pen.label("versions", left - 18, y - 9, "version", "t12 ink3 end")
         for block in band:
-            _draw_heading(pen, block, y, ROW * len(hull.rows))
+            _draw_heading(pen, block, y, ROW * len(hull.rows) + sum(lifts.values()))
         for _, same in groupby(hull.rows, lambda instance: instance.version):
-            same_version = list(same)
-            _draw_version(pen, hull, same_version, left - 58, y)
+            same_version, middles = list(same), []
             for instance in same_version:
-                rows.append(_draw_instance(instance, first, left - 122, y + ROW / 2, len(queues) > 1))
-                rows += [_draw_cell(instance, block, y + ROW / 2) for block in band if instance.endpoints]
+                y += lifts[instance.key]
+                middles.append(y + ROW / 2)
+                rows.append(
+                    _draw_instance(
+                        instance, first, len(queues) > 1, lifts[instance.key], middles[-1], scene.width
+                    )
+                )
+                rows += [_draw_cell(instance, block, middles[-1]) for block in band if instance.endpoints]
                 y += ROW
+            _draw_version(pen, hull, same_version, left - 62, middles)
     frame = rect(pen.key, 24.5, top + 0.5, scene.width - 49, y + 10 - top, "edge line none", 12)
     scene.marks += [frame, *pen.marks, *rows]
     scene.height = y + 24
 
 
 def _draw_heading(pen: Pen, block: Block, y: float, height: float) -> None:
-    """Draw an endpoint's subject, column captions, and latency axis with grid lines `height` px long."""
+    """Draw an endpoint's column captions, and its latency axis with grid lines `height` px long."""
     n, x = block.number, block.left
-    pen.label(f"{n}/subject", x + 14, y - 29, block.subject, "t12 mono w6", max_width=block.right - x)
-    pen.label(f"{n}/asked", x + REQUESTS_X, y - 9, "requests", "t11 ink3 end")
-    pen.label(f"{n}/errors", x + ERRORS_X - 4, y - 9, "errors", "t11 ink3 end")
+    pen.label(f"{n}/asked", x + REQUESTS_X, y - 9, "requests", "t12 ink3 end")
+    pen.label(f"{n}/errors", x + ERRORS_X - 4, y - 9, "errors", "t12 ink3 end")
     next_x = 0.0
     for power in range(block.low, block.high + 1):
         x = block.x(10.0**power)
         pen.path(f"{n}/grid{power}", f"M{px(x)} {px(y)}V{px(y + height)}", "edge hair")
         if x >= next_x:
             first = power == block.low  # starts at its grid line, clear of the "errors" caption
-            classes = "t11 ink3" if first else "t11 ink3 middle"
+            classes = "t12 ink3" if first else "t12 ink3 middle"
             pen.label(f"{n}/tick{power}", x, y - 9, format_wait(10 ** (power + 9)), classes)
-            next_x = x + (64 if first else 48)
+            next_x = x + (70 if first else 54)
 
 
-def _draw_version(pen: Pen, hull: ServicePanel, instances: list[Instance], x: float, y: float) -> None:
+def _draw_version(
+    pen: Pen, hull: ServicePanel, instances: list[Instance], x: float, middles: list[float]
+) -> None:
     """Draw the version of `instances`, with a bracket if several, and its request share if versions differ.
 
-    Draw nothing if the version is unknown.
+    `middles` are the y of their rows. Draw nothing if the version is unknown.
     """
-    version, key, height = instances[0].version, f"version/{px(y)}", ROW * len(instances)
+    version, key = instances[0].version, f"version/{px(middles[0])}"
     if not version:
         return
     if len(instances) > 1:
-        pen.path(f"{key}/bracket", f"M{x - 4} {px(y + 14)}H{x}V{px(y + height - 14)}H{x - 4}", "edge line")
-    middle, total = y + height / 2 + 4, sum(e.requests for e in endpoints_of(hull.instances))
+        pen.path(
+            f"{key}/bracket", f"M{x - 4} {px(middles[0] - 7)}H{x}V{px(middles[-1] + 7)}H{x - 4}", "edge line"
+        )
+    middle, total = (
+        middles[(len(middles) - 1) // 2] + 4,
+        sum(e.requests for e in endpoints_of(hull.instances)),
+    )
     if total and any(instance.version != version for instance in hull.instances):
         requests = sum(
             e.requests
             for e in endpoints_of(instance for instance in hull.instances if instance.version == version)
         )
         middle -= 7
-        pen.label(f"{key}/share", x + 7, middle + 15, f"{100 * requests / total:.0f} %", "t11 ink2 num")
-    pen.label(key, x + 7, middle, version, "t11 w6", max_width=48)
+        pen.label(f"{key}/share", x + 7, middle + 15, f"{100 * requests / total:.0f} %", "t12 ink2 num")
+    pen.label(key, x + 7, middle, version, "t12 w6", max_width=54)
 
 
-def _draw_instance(instance: Instance, band: int, max_width: float, y: float, show_queues: bool) -> Group:
-    """Return a group with an instance's name and state, and a Kill or stats action if it is running."""
-    pen = Pen(f"{instance.key}@{band}" if band else instance.key)
-    pen.add(port(f"{pen.key}/port", 45, 0, not instance.gone, 5))
+def _draw_name(key: str, instance: Instance, show_queues: bool) -> boxes.Element:
+    """Return an instance's name, above its state if it has gone, or else its queue groups if asked for."""
+    queues = ", ".join(sorted({e.queue for e in endpoints_of([instance])})) * show_queues
+    name = boxes.text(f"{key}/name", instance.name, "t13 ink3 strike" if instance.gone else "t13 w5")
+    below = boxes.text(
+        f"{key}/below", summary.format_state(instance) if instance.gone else queues, "t12 ink3"
+    )
+    return boxes.stack(name, below, gap=-3)
+
+
+def _draw_instance(
+    instance: Instance, band: int, show_queues: bool, lift: float, y: float, width: int
+) -> Group:
+    """Return a group with an instance's name, `lift` pixels above its row at `y`, and with its actions."""
+    pen, middle = Pen(f"{instance.key}@{band}" if band else instance.key), -lift - 9 * bool(lift)
+    pen.add(port(f"{pen.key}/port", 45, middle, not instance.gone, 5))
     if instance.gone:
-        pen.path("cross", cross(45, 0, 3), "edge ink3")
-    classes = "t13 ink3 strike" if instance.gone else "t13 w5"
-    pen.label("name", 57, 4.5, fit(instance.name, max_width, classes, tail=2), classes)
-    if below := (instance.gone and summary.format_state(instance)) or (
-        ", ".join(sorted({e.queue for e in endpoints_of([instance])})) if show_queues else ""
-    ):
-        pen.label("below", 57, 19, below, "t11 ink3", max_width=max_width)
+        pen.path("cross", cross(45, middle, 3), "edge ink3")
+    boxes.put(pen, _draw_name(pen.key, instance, show_queues), 57, middle - 9, width - 97)
     actions = []
     if not instance.gone and any(e.sid for e in endpoints_of([instance])):
         actions = [Action(command("natslab kill", instance.name), "Kill")]
     elif not instance.gone and "@" not in instance.service:  # the command cannot query another account
         actions = [Action(command("nats service stats", instance.service), "Request its stats")]
         if not instance.endpoints:
-            pen.label("ask", max_width + 136, 4, f"for stats: %{actions[0].line}", "t12 ink3", max_width=250)
+            boxes.put(
+                pen,
+                boxes.text(f"{pen.key}/ask", f"for stats: %{actions[0].line}", "t12 ink3"),
+                190,
+                -9,
+                width - 230,
+            )
     title = (
         f"{instance.name}, an instance of {instance.service} {instance.version}: "
         f"{summary.format_state(instance)}."
@@ -215,7 +259,7 @@ def _draw_cell(instance: Instance, block: Block, y: float) -> Group:
     pen, x = Pen(f"{instance.key}/{block.number}"), block.left
     endpoint = instance.endpoints.get(block.subject)
     if endpoint is None:
-        pen.label("none", x + 14, 4, "no such endpoint", "t11 ink3")
+        pen.label("none", x + 14, 4, "no such endpoint", "t12 ink3")
         return pen.group(y=y)
     pen.label(
         "asked",
@@ -231,7 +275,7 @@ def _draw_cell(instance: Instance, block: Block, y: float) -> Group:
         pen.add(*legend_glyph("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
     if endpoint.unanswered:
         pen.label(
-            "open", x + ERRORS_X, 19, f"{format_int(endpoint.unanswered)} without reply", "t11 ink2 end"
+            "open", x + ERRORS_X, 19, f"{format_int(endpoint.unanswered)} without reply", "t12 ink2 end"
         )
     _draw_latencies(pen, endpoint, block, "stored" if instance.gone else "done")
     stats = ", ".join(filter(None, [summary.format_counts([endpoint]), summary.format_latency(endpoint)]))

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
 from natslab.drawing.glyphs import legend_glyph
-from natslab.drawing.pen import Pen, label
+from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.shapes import px, translate_path
-from natslab.drawing.text import fit, text_width
+from natslab.views import _parts as parts
 from natslab.views._contract import REPORT_SOURCES, blank_scene
 from natslab.views.slow import summary
 from natslab.views.slow.axis import LONG_PAUSE, PAUSE, Axis
@@ -27,7 +29,6 @@ def draw(state: State) -> Scene:
     scene = blank_scene(
         state, "slow", TITLE, REPORT_SOURCES if state.is_attached else SOURCES, *summary.describe(state)
     )
-    scene.width = state.width
     lanes = select_lanes(state)
     if not lanes:
         return scene
@@ -40,47 +41,42 @@ def draw(state: State) -> Scene:
     y = TOP
     for lane in lanes:
         pen = Pen(lane.key)
-        _draw_name(pen, lane, wide)
-        _draw_tank(pen, lane, axis, (34 if lane.dropped else 20) + (0 if wide else 68))
-        _draw_figures(pen, lane, wide)
+        name, figures = _draw_name(lane, wide), _draw_figures(lane, wide)
+        if wide:
+            top, low = 0.0, max(boxes.put(pen, name, 24, 12, 152), boxes.put(pen, figures, 672, 8, 204))
+        else:
+            pen.path("rule", "M24 -8.5H456", "edge hair")
+            top = low = boxes.put(pen, boxes.stack(name, figures), 24, 0, 432) + 8
+        low = max(low, _draw_tank(pen, lane, axis, top + (34 if lane.dropped else 20)))
         scene.marks.append(pen.group(f"{summary.describe_reader(lane)}. {summary.explain_lane(lane)}", y=y))
-        y += (128 if wide else 200) + (14 if lane.dropped else 0)
-    scene.marks += _draw_ticks(axis, y - 2)
+        y += low + 22
+    scene.marks += _draw_ticks(axis, y - 4)
     if omitted := summary.format_omitted(state):
-        y += 24
-        scene.marks.append(
-            label("more", 24, y, f"{omitted}; to filter by name: %natslab view slow NAME", "t12 ink3")
-        )
+        more = boxes.text("more", f"{omitted}; to filter by name: %natslab view slow NAME", "t12 ink3")
+        sheet = boxes.lay_out(more, state.width, y + 8)
+        scene.marks += sheet.marks
+        y = sheet.bottom - 4
     scene.height, scene.legend = y + 14, _build_legend(lanes)
     return scene
 
 
-def _draw_name(pen: Pen, lane: Lane, wide: bool) -> None:
-    """Draw a lane's reader, where its buffer is, and what it reads."""
+def _draw_name(lane: Lane, wide: bool) -> Element:
+    """Return a lane's reader, where its buffer is, and what it reads."""
     locations = {
         "library": "in the client library",
         "server": f"on server {lane.place}",
         "stream": "in the stream",
     }
-    if wide:
-        pen.label("name", 24, 26, lane.reader, "t14 w6", max_width=148)
-        pen.label("where", 24, 45, locations[lane.where], "t12 ink2", max_width=148)
-        pen.label("reads", 24, 63, lane.reads, "t12 mono ink2", max_width=148)
-    else:
-        pen.path("rule", "M24 -8.5H456", "edge hair")
-        pen.label("name", 24, 14, lane.reader, "t14 w6", max_width=200)
-        pen.label(
-            "where",
-            24,
-            36,
-            f"{locations[lane.where]}: {lane.reads}".removesuffix(": "),
-            "t12 ink2",
-            max_width=208,
-        )
+    texts = (
+        boxes.text(f"{lane.key}/name", lane.reader, parts.NAME),
+        boxes.text(f"{lane.key}/where", locations[lane.where], parts.REMARK),
+        boxes.text(f"{lane.key}/reads", lane.reads, "t12 mono ink2"),
+    )
+    return boxes.stack(*texts, gap=0) if wide else boxes.wrap(*texts, line_gap=0)
 
 
-def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
-    """Draw a lane's tank from `top`: its level over time, limit, drops, disconnect and server status."""
+def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> float:
+    """Draw a lane's level over time, limit, drops and server status from `top`; return the y below them."""
     floor, sized = top + TANK_HEIGHT, summary.is_byte_limited(lane)
     levels = [sample.size if sized else sample.waiting for sample in lane.samples]
     limit, peak = lane.size_limit if sized else lane.limit, max(1, *levels)
@@ -107,16 +103,17 @@ def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     if to_scale:
         pen.path("ceiling", f"M{axis.left} {px(floor - scale * limit)}H{stop}", "edge ink", 3)
     name, limit_text = summary.format_limit(lane)
-    runs = [(f"{name} ", "t11 ink2"), (limit_text, "t11 w6")]
+    runs = [(f"{name} ", "t12 ink2"), (limit_text, "t12 w6")]
     if limit and not to_scale:
-        runs.append((f", far above the peak of {summary.format_peak(lane)}", "t11 ink3"))
-    pen.label("limit", axis.left, top - (24 if lane.dropped else 10), runs)
+        runs.append((f", far above the peak of {summary.format_peak(lane)}", "t12 ink3"))
+    caption, width = boxes.text(f"{lane.key}/limit", runs), axis.right - axis.left
+    boxes.put(pen, caption, axis.left, top - (19 if lane.dropped else 5) - caption(width).height, width)
     _draw_drops(pen, lane, axis, top - 4)
     if lane.cut:
         pen.path("wall", f"M{px(end)} {top}V{floor + 4}", "wall")
         pen.add(*legend_glyph("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
-    status = fit(summary.format_server_view(lane), 320, "t12 w6")
-    pen.label("says", axis.left, floor + 18, [("server reports ", "t12 ink3"), (status, "t12 w6")])
+    status = [("server reports ", "t12 ink3"), (summary.format_server_view(lane), "t12 w6")]
+    return boxes.put(pen, boxes.text(f"{lane.key}/says", status), axis.left, floor + 6, width)
 
 
 def _draw_drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
@@ -137,23 +134,34 @@ def _draw_drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
         pen.path("drops", d, "dead fill")
 
 
-def _draw_figures(pen: Pen, lane: Lane, wide: bool) -> None:
-    """Draw a lane's four figures, the first one large: right of its tank if `wide`, else above it."""
-    (_, caption, number), *lines = summary.lane_figures(lane)
-    x, y = (672, 28) if wide else (252, 14)
-    pen.label("what", x, y, caption, "t13 w5", max_width=max(20, 198 - text_width(number, "t20 w6")))
-    pen.label("number", x + 204, y, number, "t20 w6 num end")
-    places = [(672, 51), (672, 70), (672, 89)] if wide else [(24, 55), (252, 36), (252, 55)]
-    for i, ((colour, caption, number), (x, y)) in enumerate(zip(lines, places, strict=True)):
-        if colour:
-            pen.rect(f"{i}/sign", x, y - 9, 10, 10, f"{colour} fill", 2 if colour == "dead" else 5)
-        pen.label(f"{i}/what", x + 18, y, caption, "t12 ink2", max_width=180 - text_width(number, "t12 w6"))
-        pen.label(f"{i}/number", x + 204, y, number, "t12 w6 num end")
+def _draw_figures(lane: Lane, wide: bool) -> Element:
+    """Return a lane's four figures, the first one large: in one column if `wide`, else in two."""
+    (_, first, total), *others = summary.lane_figures(lane)
+
+    def draw_figure(key: str, colour: str, caption: str, number: str) -> Element:
+        radius = 2 if colour == "dead" else 5
+        sign = boxes.figure(
+            17,
+            lambda at: (
+                [rect(f"{key}/sign", at.left, at.y - 5, 10, 10, f"{colour} fill", radius)] * bool(colour)
+            ),
+            width=10,
+        )
+        name = boxes.beside(sign, boxes.text(f"{key}/what", caption, parts.REMARK))
+        return boxes.spread(name, boxes.text(f"{key}/number", number, "t12 w6 num"), gap=6)
+
+    large = boxes.spread(
+        boxes.text(f"{lane.key}/what", first, "t13 w5"),
+        boxes.text(f"{lane.key}/number", total, "t16 w6 num"),
+        gap=6,
+    )
+    figures = (draw_figure(f"{lane.key}/{i}", *each) for i, each in enumerate(others))
+    return boxes.columns(large, *figures, min_width=200, gap=24, line_gap=2 if wide else 0)
 
 
 def _draw_ticks(axis: Axis, y: float) -> list[Mark]:
     """Return the time axis's tick labels at baseline `y`."""
-    return [label(f"time/{i}", x, y, text, "t11 ink3 num middle") for i, (x, text) in enumerate(axis.ticks())]
+    return [label(f"time/{i}", x, y, text, "t12 ink3 num middle") for i, (x, text) in enumerate(axis.ticks())]
 
 
 def _build_legend(lanes: list[Lane]) -> list[Legend]:

@@ -7,10 +7,11 @@ import textwrap
 
 from natslab._util.redaction import MASK
 from natslab._util.text import format_size
+from natslab.drawing import boxes
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.shapes import translate_path
-from natslab.drawing.text import Run, fit, text_width
+from natslab.drawing.text import Run, text_width
 from natslab.views._contract import blank_scene
 from natslab.views.wire import summary
 from natslab.views.wire.state import Capture, Row, State
@@ -19,7 +20,7 @@ TITLE = "Wire"
 SOURCES = "from a relay between client and server"
 
 TOP, LINE = 120, 16
-_BYTES = "t11 mono"
+_BYTES = "t12 mono"
 _ARROWS = {True: "M0 0H16M12 -4L16 0L12 4", False: "M0 0H16M4 -4L0 0L4 4"}
 _MASKED = re.compile(rf'("\w+":\s*"{re.escape(MASK)}")')
 _SEPARATOR = re.compile(r",(?: |(?=\S))|(?<![:,]) |\\r\\n")  # a line may end after one of these
@@ -29,7 +30,6 @@ _PLAIN, _SECRET, _TLS = "retry fill", "dead fill", "done fill"
 def draw(state: State) -> Scene:
     """Return the scene: the newest captured connections, each with a sample of every kind of frame."""
     scene = blank_scene(state, "wire", TITLE, SOURCES, *summary.describe(state))
-    scene.width = state.width
     top = TOP
     for capture in state.shown:
         pen = Pen(capture.key)
@@ -57,26 +57,20 @@ def _frame_classes(capture: Capture, row: Row) -> str:
 def _draw_heading(pen: Pen, capture: Capture, width: int) -> int:
     """Draw a capture's client, server and TLS mode, and return the y below them."""
     pen.path("rule", f"M24 0.5H{width - 24}", "edge hair")
-    ends = [
-        (fit(capture.client, 160, "t14 w6"), "t14 w6"),
-        (f" → {fit(capture.server, 100, 't13')}", "t13 ink2"),
-    ]
-    pen.label("ends", 24, 24, ends)
-    pen.label(
-        "tls", width - 24, 24, "no TLS" if capture.tls == "none" else f"TLS {capture.tls}", "t13 w6 end"
-    )
-    return 36
+    ends = boxes.text(f"{pen.key}/ends", [(capture.client, "t14 w6"), (f" → {capture.server}", "t13 ink2")])
+    tls = boxes.text(f"{pen.key}/tls", "no TLS" if capture.tls == "none" else f"TLS {capture.tls}", "t13 w6")
+    return round(boxes.put(pen, boxes.spread(ends, tls), 24, 10, width - 48)) + 7
 
 
 def _draw_row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
     """Draw a row of frames (direction, operation, size, sample bytes) from `y`; return the y below it."""
     wide = width == WIDTH
     pen.path(f"{name}/way", translate_path(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
-    times = [(f" ×{row.count}", "t11 ink3")] if row.count > 1 else []
+    times = [(f" ×{row.count}", "t12 ink3")] if row.count > 1 else []
     pen.label(f"{name}/op", 50, y + 16, [(row.op, "t12 w6"), *times])
-    pen.label(f"{name}/size", width - 24, y + 16, format_size(row.size), "t11 ink3 num end")
-    left, box_width, y = (176, 630, y) if wide else (24, width - 48, y + 23)
-    lines = _wrap_sample(row, int((box_width - 20) / text_width("0", _BYTES)), 2 if wide else 3)
+    pen.label(f"{name}/size", width - 24, y + 16, format_size(row.size), "t12 ink3 num end")
+    left, box_width, y = (184, 614, y) if wide else (24, width - 48, y + 23)
+    lines = _wrap_sample(row, int((box_width - 20) / text_width("0", _BYTES)), 2 if wide else 4)
     height = LINE * max(1, len(lines)) + 8
     pen.rect(f"{name}/bytes", left, y, box_width, height, "fill panel", 3)
     pen.rect(f"{name}/kind", left, y, 4, height, paint)
@@ -104,7 +98,7 @@ def _wrap_sample(row: Row, columns: int, max_lines: int) -> list[str]:
             end = columns
         lines.append(text[:end])
         text = text[end:]
-    return [*lines, text if len(text) <= columns else text[: columns - 1] + "…"] if text else lines
+    return [*lines, text if len(text) <= columns else text[: columns - 2].rstrip() + " …"] if text else lines
 
 
 def _style_runs(line: str, row: Row) -> list[Run]:
