@@ -10,9 +10,10 @@ from typing import Any
 import msgspec
 
 from natslab._util.text import join_names
-from natslab.drawing.pen import label, rect
-from natslab.drawing.scene import Circle, Flight, Group, Mark, Scene, Text
-from natslab.drawing.text import wrap_runs
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
+from natslab.drawing.scene import PICTURE_WIDTH, Group, Mark, Path, Scene
+from natslab.drawing.shapes import translate_path
 from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.tape.order import Position
@@ -21,10 +22,8 @@ from natslab.views import _contract as views
 from natslab.views._contract import Table, blank_scene
 from natslab.views._filmstrip import FRAME_WIDTH, Film, Frame
 
-GAP, LEFT, TOP = 20.0, 24.0, 120.0  # pixels between frames, and the first frame's position
 MIN_FRAMES, MAX_FRAMES = 3, 4
-MAX_LINES, LINE_HEIGHT = 3, 17.0  # of the caption under a frame
-PAD = 14.0  # pixels between a frame's side and its caption
+PADDING, GAP = 10.0, 12.0  # pixels inside a frame's border, and between two frames
 
 
 class Filmstrip(msgspec.Struct):
@@ -79,16 +78,29 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
         [drawn[i] for i in usable],
     )
     scene = blank_scene(
-        last, player.name, view.TITLE, film.sources or view.SOURCES, film.timed or film.sentence, film.note
+        msgspec.structs.replace(last, width=PICTURE_WIDTH),
+        player.name,
+        view.TITLE,
+        film.sources or view.SOURCES,
+        film.timed or film.sentence,
+        film.note,
     )
-    height = max(frame.height for frame in frames)
-    captions = [wrap_runs([(frame.words, "t12 ink2")], FRAME_WIDTH - 2 * PAD, MAX_LINES) for frame in frames]
-    bottom = height + 58 + LINE_HEIGHT * max(map(len, captions))
-    for i, (frame, state) in enumerate(zip(frames, states, strict=True)):
-        marks, flights = _draw_frame(i, moments[i][0].word, frame, captions[i], state.now, height, bottom)
-        scene.marks += marks
-        scene.flights += flights
-    scene.height = TOP + bottom + 8
+    heights = [max(frame.height for frame in frames[i : i + 2]) for i in range(0, len(frames), 2)]  # by row
+    cells = (
+        _draw_frame(i + 1, moment.word, frame, state.now, scene.now, heights[i // 2])
+        for i, ((moment, _), frame, state) in enumerate(zip(moments, frames, states, strict=True))
+    )
+    sheet = boxes.lay_out(boxes.columns(*cells, min_width=FRAME_WIDTH, gap=GAP, line_gap=GAP), scene.width)
+    scene.marks, scene.height = sheet.marks, sheet.bottom + 12
+    for i, frame in enumerate(frames):
+        key = f"frame/{i + 1}"
+        x, y, _, _ = sheet.frames[f"{key}/picture"]
+        scene.flights += [
+            msgspec.structs.replace(
+                f, key=f"{key}/{f.key}", d=translate_path(f.d, x, y), x=round(f.x + x, 2), y=round(f.y + y, 2)
+            )
+            for f in frame.flights
+        ]
     columns = ["Frame", "Phase", *frames[0].row, "Summary"]
     rows = [
         [str(i + 1), moments[i][0].word, *frame.row.values(), view.describe(state)[0]]
@@ -117,41 +129,32 @@ def _last_event_at(tape: Tape, t: float) -> int:
     return low
 
 
-def _draw_frame(
-    i: int,
-    heading: str,
-    frame: Frame,
-    caption: list[list[tuple[str, str]]],
-    now: float,
-    height: float,
-    bottom: float,
-) -> tuple[list[Mark], list[Flight]]:
-    """Return the marks and flights of frame `i`: a box with a heading, the picture, and the caption lines.
+def _draw_frame(number: int, heading: str, frame: Frame, now: float, end: float, height: float) -> Element:
+    """Return a frame in a box: its heading and time, its picture in `height` pixels, and its caption.
 
-    `height` is that of the pictures, and `bottom` that of the whole box. The marks are a list of one `Group`.
-    The flights are copies, moved to the frame's position.
+    `now` is the frame's time, and `end` the whole scene's.
     """
-    key, x, y = f"frame/{i + 1}", LEFT + (FRAME_WIDTH + GAP) * i, TOP
-    marks: list[Mark] = [
-        rect(f"{key}/box", 0, 0, FRAME_WIDTH, bottom, "edge line none", 10),
-        Circle(key=f"{key}/badge", x=PAD + 10, y=25, r=9, classes="fill ink"),
-        label(f"{key}/number", PAD + 10, 29, str(i + 1), "t11 w6 ground middle"),
-        label(f"{key}/word", PAD + 26, 30, heading, "t14 w6"),
-        label(f"{key}/time", FRAME_WIDTH - PAD, 29, f"{now:.3f} s", "mono t11 ink2 end"),
-        Group(key=f"{key}/picture", y=44, marks=[_prefix_keys(key, mark) for mark in frame.marks]),
-    ]
-    for j, runs in enumerate(caption):
-        marks.append(Text(key=f"{key}/words/{j}", x=PAD, y=height + 62 + LINE_HEIGHT * j, runs=runs))
-    flights = [
-        msgspec.structs.replace(f, key=f"{key}/{f.key}", x=round(f.x + x, 2), y=round(f.y + y + 44, 2))
-        for f in frame.flights
-    ]
-    return [Group(key=key, x=x, y=y, marks=marks, title=f"{heading}: {frame.words}")], flights
+    key = f"frame/{number}"
+    marks = [_adopt(key, mark, end - now) for mark in frame.marks]
+    title = boxes.text(f"{key}/word", [(f"{number}  ", "t14 ink3"), (heading, "t14 w6")])
+    content = boxes.stack(
+        boxes.spread(title, boxes.text(f"{key}/time", f"{now:.3f} s", "t12 mono ink2")),
+        boxes.group(f"{key}/picture", boxes.figure(height, lambda at: marks)),
+        boxes.text(f"{key}/words", frame.words, "t12 ink2"),
+        gap=8,
+    )
+    box = boxes.panel(f"{key}/box", content, "edge line none", padding=(PADDING, PADDING))
+    return boxes.group(key, box, title=f"{heading}: {frame.words}")
 
 
-def _prefix_keys(key: str, mark: Mark) -> Mark:
-    """Return a copy of `mark` with `key` prefixed to its key and to those of its children."""
+def _adopt(key: str, mark: Mark, delay: float) -> Mark:
+    """Return a copy of `mark` and its children with `key` before their keys, and timers `delay` s later.
+
+    A scene draws all timers as at its own time, and a frame's should show how far they were at the frame's.
+    """
     changes: dict[str, Any] = {"key": f"{key}/{mark.key}"}
     if isinstance(mark, Group):
-        changes["marks"] = [_prefix_keys(key, child) for child in mark.marks]
+        changes["marks"] = [_adopt(key, child, delay) for child in mark.marks]
+    elif isinstance(mark, Path) and mark.span:
+        changes["span"] = (round(mark.span[0] + delay, 3), round(mark.span[1] + delay, 3))
     return msgspec.structs.replace(mark, **changes)

@@ -12,7 +12,7 @@ import msgspec
 
 from natslab.drawing.scene import Flight, Mark
 
-FRAME_WIDTH = 198.0  # pixels
+FRAME_WIDTH = 250.0  # pixels, so that two frames with their borders fit into a static picture
 
 
 class Moment(msgspec.Struct, frozen=True):

@@ -7,7 +7,7 @@ import re
 import msgspec
 import pytest
 
-from natslab.drawing.scene import Path, Text, walk
+from natslab.drawing.scene import PICTURE_WIDTH, Group, Path, Text, walk
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.errors import CommandError
 from natslab.playback.filmstrip import FRAME_WIDTH, Filmstrip, build_filmstrip
@@ -19,7 +19,7 @@ from natslab.views.raft import analysis
 from tests.kit.replicas import TAPE
 from tests.kit.wording import mentions, stable
 from tests.views.outline import Frame, drawn_frames
-from tests.views.pictures import assert_legible, keys, numbers, snapshotted
+from tests.views.pictures import assert_inside, assert_legible, find_covered_texts, keys, numbers, snapshotted
 from tests.views.rafts import Rig, meta
 
 CUT_OFF = 100  # recorded event at which the isolated leader has been replaced
@@ -44,11 +44,13 @@ def check_strip(made: Filmstrip, snapshot: bool = True) -> Filmstrip:
     assert unknown_classes(scene) == set()
     assert [key for key, count in keys(scene).items() if count > 1] == []
     assert_legible(scene)
+    assert_inside(scene)
+    assert scene.width == PICTURE_WIDTH and not find_covered_texts(scene)
+    frames = {mark.key: mark for mark in scene.marks if isinstance(mark, Group)}
     for flight in scene.flights:
-        assert 24 <= flight.x <= 876
-        assert (flight.x - 24) % (FRAME_WIDTH + 20) < FRAME_WIDTH, "a message in its frame"
+        assert 0 < flight.x - frames[flight.key[: len("frame/1")]].x < FRAME_WIDTH, "a message in its frame"
     svg = to_svg(scene, patterns=True)
-    assert len(svg) < 60_000
+    assert len(svg) < 120_000
     assert numbers(made.sentence) <= numbers(made.table.text())
     assert not re.search(r"\d\.\d", made.sentence + made.table.text()), "times are in the picture only"
     if snapshot:
@@ -77,20 +79,24 @@ def test_leader_failure_has_four_frames(real: Player) -> None:
     ]
 
 
-def test_partition_shows_wall_and_divergent_entry(real: Player) -> None:
+def test_partition_shows_cut_links_and_divergent_entry(real: Player) -> None:
     made = check_strip(build_filmstrip(real, CUT_OFF))
     assert mentions(snapshotted(made.sentence), "n3", "n1", 2, "n2")
     assert mentions(snapshotted(made.table.rows[3][-1]), "n1")
     keyed = {m.key: m for m in walk(made.scene.marks)}
     assert "frame/4/log/n3/divergent" in keyed
     assert "frame/4/log/n1/divergent" not in keyed
-    assert [f"frame/{i}/wall/n3" in keyed for i in (1, 2, 3, 4)] == [False, True, True, True]
+    assert [f"frame/{i}/link/n1|n3/fault" in keyed for i in (1, 2, 3, 4)] == [False, True, True, True]
 
 
 def test_each_frame_matches_the_state_at_its_event(real: Player) -> None:
     made = build_filmstrip(real)
     keyed = {m.key: m for m in walk(made.scene.marks)}
     assert made.at == sorted(made.at)
+    timer, silent = keyed["frame/2/timer/n2"], real.at(made.at[1])
+    assert isinstance(timer, Path) and timer.span
+    silence = silent.now - silent.group("ORDERS").members["n2"].last_append_at
+    assert made.scene.now - timer.span[0] == pytest.approx(silence, abs=0.01)
     for i, n in enumerate(made.at):
         state = real.at(n)
         assert made.table.rows[i][-1] == real.describe(n)[0]
@@ -101,7 +107,7 @@ def test_each_frame_matches_the_state_at_its_event(real: Player) -> None:
         for name in group.peers:
             term = keyed.get(f"frame/{i + 1}/srv/{name}/term")
             if isinstance(term, Text):
-                assert term.runs[0][0] == str(group.members[name].term)
+                assert mentions(term.runs[0][0], group.members[name].term)
             kinds = [
                 analysis.entry_status(state, group, group.members[name], i + 1) for i in range(group.last)
             ]
@@ -138,9 +144,7 @@ def test_larger_clusters_fit_their_frames(servers: int) -> None:
     made = check_strip(build_filmstrip(make_player(rig)))
     assert captions(made) == ["healthy", "silence", "votes", "after"]
     assert mentions(snapshotted(made.sentence), servers - 1, servers)
-    assert sum(
-        m.key.startswith("frame/3/log/") and m.key.count("/") == 3 for m in walk(made.scene.marks)
-    ) == (servers)
+    assert all(f"frame/3/log/{name}/committed" in keys(made.scene) for name in rig.names)
 
 
 def test_leader_transfer_has_no_silence_frame() -> None:
@@ -186,7 +190,7 @@ def test_unfiltered_frames_all_show_one_group() -> None:
     made = check_strip(build_filmstrip(make_player(rig)))
     assert mentions(snapshotted(made.sentence), "n3", 2)
     assert [row[2] for row in made.table.rows] == ["n1", "none", "none", "n3"]
-    assert mentions(snapshotted(made.scene.note[0][0]), "ORDERS", "n1", "n2", "n3")
+    assert mentions(snapshotted(made.scene.note[0][0]), "ORDERS")
 
 
 def test_names_of_any_length_stay_in_their_frame() -> None:

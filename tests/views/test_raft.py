@@ -17,7 +17,7 @@ from natslab.playback.scene_diff import MAX_DELTA_SIZE, MAX_SCENE_SIZE, SceneEnc
 from natslab.tape.event import Event, Leader, Link, Pub, Quorum, Raft, Server, Snap
 from natslab.tape.tape import Tape
 from natslab.views import raft
-from natslab.views.raft.plan import MAX_COLUMNS, choose_columns
+from natslab.views.raft.columns import MAX_COLUMNS, choose_columns
 from tests.kit.replicas import TAPE
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
@@ -57,7 +57,7 @@ def test_servers_and_links_offer_fault_commands() -> None:
 
 
 def test_names_that_a_shell_would_split_are_quoted() -> None:
-    from natslab.views.raft.ring import step_down_command
+    from natslab.views.raft.actions import step_down_command
 
     group = raft.Group(name="C-R3F-x", type="consumer", stream="A B", consumer="w>")
     assert step_down_command(group) == "js consumer cluster step-down 'A B' 'w>'"

@@ -5,7 +5,7 @@ import pytest
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Snap, Store
 from natslab.views import raft
 from natslab.views.raft.analysis import count_spare, uncommitted_entries
-from natslab.views.raft.plan import choose_columns
+from natslab.views.raft.columns import choose_columns
 from natslab.views.raft.state import MAX_GROUPS, Log, open_election
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
@@ -247,7 +247,7 @@ def test_lost_replies_count_and_proposals_show_only_live():
     assert not raft.draw(rig.state).flights
     rig.say("catchup", "n3", "n2", index=5, entries=1)
     rig.state.mode = "live"
-    _, catch_up = snapshotted([flight.title for flight in raft.draw(rig.state).flights])
+    (catch_up,) = snapshotted([f.title for f in raft.draw(rig.state).flights if mentions(f.title, 6)])
     assert mentions(catch_up, "n1", "n2", 6), "the leader sends it, whoever wrote it first"
 
 

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.drawing.scene import Circle, walk
+from natslab.drawing.scene import Circle, Path, walk
 from natslab.tape.event import Pub, Quorum, Raft, Store
 from natslab.views import raft
 from natslab.views.raft import analysis
-from natslab.views.raft.plan import choose_columns
+from natslab.views.raft.columns import choose_columns
 from natslab.views.raft.state import Log
 from tests.kit.wording import mentions
 from tests.views.pictures import snapshotted
@@ -228,10 +229,10 @@ def test_election_timeout_is_drawn_as_a_range() -> None:
     rig.wait(5.2)
     scene = look(rig)
     assert mentions(snapshotted(words(rig)), "n1", "n2", "n3")
-    assert {"≈ 4 s", "≈ 9 s"} <= set(texts(scene))
-    assert mark(scene, "srv/n2/silence/band").opacity < 1
-    assert "level" in mark(scene, "srv/n2/silence/arc").classes
+    timer, began = mark(scene, "timer/n2"), rig.group.members["n2"].last_append_at
+    assert isinstance(timer, Path) and timer.span == pytest.approx((began, began + 9), abs=0.001)
+    assert mark(scene, "timer/n2/band").opacity < 1
     assert mentions(texts(scene), "5.2 s")
-    assert not [m for m in walk(scene.marks) if m.key.startswith("srv/n1/silence")]
-    rig.wait(60)  # far more than one turn of the timer's arc
+    assert not [m for m in walk(scene.marks) if m.key.startswith("timer/n1")]
+    rig.wait(60)  # far beyond the end of the timer
     look(rig)

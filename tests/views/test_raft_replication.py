@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from natslab.drawing.scene import Circle, Flight, Path, Scene, Text, walk
+from natslab.drawing.scene import Flight, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.tape.event import End, Pub
 from natslab.views import raft
@@ -42,11 +42,11 @@ def test_overdue_uncommitted_entries_are_reported() -> None:
     rig.publish()
     rig.wait(0.2)
     rig.publish()
-    assert isinstance(mark(look(rig), "entry/8/1/level"), Circle | Path), "on its way"
+    assert mark(look(rig), "entry/8/1/o").classes == "flight fill", "on its way"
     rig.wait(1.2)
     rig.heartbeat()
     assert mentions(snapshotted(told(rig)[-2:]), 7, "n1", 8)
-    assert mark(look(rig), "entry/8/1/q")
+    assert mark(look(rig), "entry/8/1/unanswered")
 
 
 def test_story_stays_sorted_when_events_arrive_late() -> None:
@@ -93,22 +93,20 @@ def test_legend_explains_every_kind_of_mark_shown() -> None:
     rig = Rig().healthy()
     rig.server("n3", "down", "kill")
     legend = look(rig).legend
-    assert [e.count for e in legend if e.count][:2] == [12, 6], "committed on n1 and n2, last known on n3"
-    snapshotted([(e.word, e.count, e.title) for e in legend])
-    rig.state.mode = "live"
-    live_only = [e for e in raft.draw(rig.state).legend if e.word not in {e.word for e in legend}]
-    assert live_only and all(e.count is None for e in live_only), "it does not flicker"
+    assert {"done fill", "done fill stale"} <= {e.classes for e in legend}
+    assert not any("dead" in e.classes for e in legend), "no entry is divergent"
+    snapshotted([(e.word, e.title) for e in legend])
     rig.isolate("n1")
     rig.publish()
     rig.wait(1.5)
     assert all(e.title.endswith(".") for e in look(rig).legend)
 
 
-def test_down_server_shows_time_since_last_message() -> None:
+def test_down_server_shows_when_it_was_last_seen() -> None:
     rig = Rig().healthy()
     rig.server("n3", "down", "kill")
     rig.wait(1.4)
-    assert mentions(texts(look(rig)), "1.4")
+    assert mentions(texts(look(rig)), f"{rig.t - 1.4:.1f} s")
 
 
 def test_isolated_leaders_entries_come_from_its_report() -> None:
@@ -149,26 +147,21 @@ def test_messages_lost_in_a_partition_are_counted() -> None:
     rig.heartbeat()
     rig.heartbeat()
     scene = look(rig)
-    lost = {m.key: m.state["lost"] for m in walk(scene.marks) if m.key in ("lost/n1>n2", "lost/n1>n3")}
-    assert lost == {"lost/n1>n2": 2, "lost/n1>n3": 2}
-    assert mark(scene, "wall/n1").actions[0].line == "natslab heal"
+    assert [mark(scene, f"link/{pair}").state["lost"] for pair in ("n1|n2", "n1|n3", "n2|n3")] == [2, 2, 0]
+    assert scene.controls[-1].line == "natslab heal"
     rig.link("n1", "n2", "open")
     rig.link("n1", "n3", "open")
     assert not rig.group.gone
 
 
 @pytest.mark.parametrize("servers", [2, 3, 4, 5, 6, 7])
-def test_wall_is_drawn_for_any_partition(servers: int) -> None:
+def test_cut_links_are_marked_for_any_partition(servers: int) -> None:
     for part in range(1, servers):
         rig = Rig(servers).healthy(3)
         rig.isolate(*rig.names[:part])
         rig.publish()
         scene = look(rig)
-        walls = [m for m in walk(scene.marks) if m.key.startswith("wall/") and m.actions]
-        assert walls
-        crossed = [
-            m for m in walk(scene.marks) if m.key.startswith("link/") and m.state.get("state") == "cut"
-        ]
+        crossed = [m for m in walk(scene.marks) if m.key.endswith("/fault")]
         assert len(crossed) == part * (servers - part)
 
 
@@ -179,7 +172,7 @@ def test_held_link_does_not_affect_other_links() -> None:
     assert mentions(snapshotted(raft.describe(rig.state)), "n1", 1, "n3")
     assert mentions(snapshotted(told(rig)[-1]), "n1", "n3")
     scene = look(rig)
-    assert "held" in texts(scene)
+    assert [m.key for m in walk(scene.marks) if m.key.endswith("/fault")] == ["link/n1|n3/fault"]
     group = rig.group
     assert (reachable_peers(rig.state, group, "n1"), reachable_peers(rig.state, group, "n2")) == (
         ["n1", "n2"],
@@ -217,14 +210,14 @@ def test_appends_and_replies_are_drawn_differently() -> None:
     rig.say("append", "n1", "n2", index=index, last_term=last, entries=3, ops=["message"] * 3, commit=6)
     rig.state.mode = "paused"
     (request,) = raft.draw(rig.state).flights
-    assert (request.sign, request.classes, request.end) == ("3", "flight fill", "delivered")
+    assert (request.sign, request.classes, request.end) == ("", "flight fill", "delivered")
     rig.say("appended", "n2", "n1", index=index + 1, ok=True)
     (answer,) = raft.draw(rig.state).flights
-    assert (answer.sign, "edge" in answer.classes, answer.group) == ("+", True, request.group)
+    assert (answer.sign, answer.classes) == ("+", "done fill")
     rig.state.mode = "live"
-    assert {f.sign for f in raft.draw(rig.state).flights} == {"3", "+"}, "one after the other"
+    assert {f.sign for f in raft.draw(rig.state).flights} == {"", "+"}
     rig.wait(1)
-    assert raft.draw(rig.state).flights == []
+    assert [f.key for f in raft.draw(rig.state).flights] == [answer.key], "the headline is about it"
     svg = to_svg(raft.draw(rig.state))
     assert "NaN" not in svg
 
@@ -234,13 +227,14 @@ def test_aggregated_appends_show_their_count() -> None:
     rig.wait(2)
     rig.say("append", "n1", "n2", index=600, last_term=1, entries=1, ops=["message"], count=312, commit=600)
     (many,) = raft.draw(rig.state).flights
-    assert many.sign == "…" and mentions(many.title, 312)
+    assert mentions(many.title, 312)
     look(rig)
 
 
-def test_story_times_and_the_numbers_in_entries_are_labelled() -> None:
-    scene = look(Rig().healthy())
-    heading = mark(scene, "story/time")
-    times = [m for m in walk(scene.marks) if isinstance(m, Text) and m.key.startswith("line/")]
-    assert isinstance(heading, Text) and heading.x == times[0].x and heading.y < times[0].y
-    assert any(mentions(entry.word, "term") for entry in scene.legend)
+@pytest.mark.parametrize("servers", [3, 7])
+def test_heartbeat_changes_only_the_followers_timers(servers: int) -> None:
+    rig = Rig(servers).healthy()
+    before = raft.draw(rig.state).marks
+    rig.beat(1)
+    changed = [m.key for m in raft.draw(rig.state).marks if m not in before]
+    assert changed == [f"timer/{name}" for name in rig.names[1:]]

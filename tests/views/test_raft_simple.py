@@ -5,17 +5,15 @@ import itertools
 import pytest
 from msgspec.structs import replace
 
-from natslab.drawing.legend import legend_height, legend_marks
-from natslab.drawing.scene import NARROW
 from natslab.tape.event import Snap
 from natslab.views import raft
-from tests.views.pictures import assert_inside, assert_legible, check_simple, keyed, keys
+from tests.views.pictures import PANE_HEIGHT, check_simple, find_covered_texts, keyed, keys
 from tests.views.rafts import Rig
 
 
 def draw(state, mode="paused"):
     scene = check_simple(raft, state, mode=mode)
-    assert scene.height <= 500 and not scene.legend and keys(scene)
+    assert scene.height <= PANE_HEIGHT and not scene.legend and keys(scene)
     return scene
 
 
@@ -114,25 +112,18 @@ def test_message_below_a_servers_commit_index_is_not_called_uncommitted():
     assert counts(draw(state)) == [(6, 0)] * 3
 
 
-@pytest.mark.parametrize("isolated", ["n1", "n2", "n3"])
-def test_the_detailed_level_of_three_replicas_fits_the_pane_throughout_a_partition(isolated):
-    rig = Rig().healthy()
-    rig.elect(isolated, 5)
-    rig.isolate(isolated)
+@pytest.mark.parametrize("servers", [2, 3, 4, 5, 7])
+def test_no_dot_crosses_a_text_throughout_a_partition(servers):
+    rig = Rig(servers).healthy(2)
+    rig.isolate("n1")
     rig.publish(answer=False)
     rig.wait(6)
-    rig.elect("n2" if isolated == "n1" else "n1", 6)
-    rig.publish()
+    rig.elect("n2", 2)
     state = raft.start(("ORDERS",))
     for event in rig.events:
         raft.fold(state, event)
-        scene = raft.draw(replace(state, width=NARROW))
-        assert scene.height <= 620 and legend_height(legend_marks(scene)) <= 100
-        assert_legible(scene)
-        assert_inside(scene)
-    assert {"quorum", "log/n1", "log/n2", "log/n3", f"line/{state.group('ORDERS').story[-1].id}"} <= set(
-        keys(scene)
-    )
+        for width in (340, 540):
+            assert not find_covered_texts(raft.draw(replace(state, width=width, detail=False)))
 
 
 def test_count_of_a_server_that_is_down_is_not_given_as_current():

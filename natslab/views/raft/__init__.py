@@ -1,9 +1,8 @@
 """The RAFT view: leadership, elections and committed entries of the lab's RAFT groups.
 
-It draws the members of one group on a ring with the real protocol messages between them, their logs
-aligned by index, and which members can reach each other. A leader has a double ring and an L; a candidate
-has a dashed ring. The arc around a follower shows the time since its last append. Its election timeout
-lies somewhere in the pale part of that circle; the server does not reveal the exact value.
+It draws a card for each member of one group, and the real protocol messages on the links between them. The bar
+at the foot of a follower shows the time since its last append. Its election timeout lies somewhere in the pale
+amber part; the server does not reveal the exact value. The detailed level adds the logs, aligned by index.
 
 For lessons:
 
@@ -25,12 +24,13 @@ from natslab.views.raft.filmstrip import frame, moments
 from natslab.views.raft.fold import fold
 from natslab.views.raft.graph import dot
 from natslab.views.raft.narration import step
-from natslab.views.raft.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.raft.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.raft.state import Election, Entry, Group, Log, Member, State, Wire, start
 from natslab.views.raft.story import stops
 from natslab.views.raft.summary import describe, table
 
 __all__ = [
+    "FLUID",
     "SIMPLE",
     "SOURCES",
     "TITLE",

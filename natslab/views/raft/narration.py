@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from natslab._util.text import format_int, join_names
+from natslab._util.text import format_int, join_names, spell_number
+from natslab.drawing.text import join_note
 from natslab.views._contract import describe_outage
-from natslab.views._notes import fill_note
 from natslab.views.raft import analysis, episodes
 from natslab.views.raft.protocol import MIN_TIMEOUT, find_election
 from natslab.views.raft.replicas import find_stored
@@ -28,6 +28,7 @@ from natslab.views.raft.state import (
 from natslab.views.raft.summary import Summary, format_group, inflect
 
 BURST_GAP = 0.25  # seconds; a message this soon after another, or after an election, is not shown in phases
+MAX_NAMES = 20  # characters of a list of servers in a headline
 
 #: The kinds of story line that are steps, and their words. `name` is the server that the line is about.
 _WORDS = {
@@ -147,18 +148,18 @@ def _find_waiting(state: State, group: Group) -> list[str]:
 
 
 def narrate(state: State, group: Group, change: Change) -> Summary:
-    """Return the simple level's headline, which describes `change`, and its note."""
+    """Return the picture's headline, which describes `change`, and its note."""
     if outage := describe_outage(state):
         return outage, "This is the last reported state."
     situation = _describe_situation(state, group)
     if change.episode:
         headline, growth = episodes.describe_episode(state, group, change.episode)
-        return headline, fill_note(state, [growth, situation.rpartition(". ")[2] if growth else situation])
+        return headline, join_note([growth, situation.rpartition(". ")[2] if growth else situation])
     if change.kind == "silence":
         waiting = _find_waiting(state, group)
         seconds = state.now - max(group.members[name].last_append_at for name in waiting)
         return (
-            f"No heartbeat from {group.leader} has reached {join_names(waiting)} for {seconds:.1f} s so far.",
+            f"No heartbeat from {group.leader} has reached {_name_followers(waiting)} for {seconds:.1f} s so far.",
             f"A follower cannot tell a dead leader from a slow one, so it waits {TIMEOUT_MIN:g} to "
             f"{TIMEOUT_MAX:g} s before it starts an election.",
         )
@@ -181,6 +182,14 @@ def narrate(state: State, group: Group, change: Change) -> Summary:
     return sentence, situation
 
 
+def _name_followers(names: list[str], *, is_first: bool = False) -> str:
+    """Return the names, or "four followers" if a list would be long; capitalised if that `is_first`."""
+    if len(names) == 1 or len(join_names(names)) <= MAX_NAMES:
+        return join_names(names)
+    count = spell_number(len(names))
+    return f"{count.capitalize() if is_first else count} followers"
+
+
 def _narrate_election(state: State, group: Group, line: Line, election: Election) -> Summary:
     """Return the headline and note for a vote request or a vote in the running election."""
     # In a split vote, the line can be about an earlier candidate than the newest.
@@ -197,7 +206,7 @@ def _narrate_election(state: State, group: Group, line: Line, election: Election
             else ""
         )
         return (
-            f"{join_names(voters)} {inflect(voters, 'votes', 'vote')} for {name}{majority}.",
+            f"{_name_followers(voters, is_first=True)} {inflect(voters, 'votes', 'vote')} for {name}{majority}.",
             "A server votes only for a candidate that is not behind it.",
         )
     if line.what == "refuse":
@@ -220,7 +229,7 @@ def _narrate_message(state: State, group: Group, phase: str, entry: Entry, situa
     if phase == "confirmed":
         followers = [p for p in analysis.find_holders(group, entry.index, entry.term) if p != leader]
         confirm = inflect(followers, "confirms that it has", "confirm that they have")
-        return f"{join_names(followers)} {confirm} the message.", rule
+        return f"{_name_followers(followers, is_first=True)} {confirm} the message.", rule
     lasts = [stored.last for p in group.peers if (stored := find_stored(state, group, p)) and stored.messages]
     if not lasts:
         return f"The leader, {leader}, replicates messages to its followers.", situation

@@ -8,10 +8,8 @@ from natslab._util.text import command, format_int, join_names, natural_key, plu
 from natslab.drawing.text import first_fitting, short_name, text_width
 from natslab.views._contract import Table, advise_missing_stream, describe_outage
 from natslab.views.raft import analysis
-from natslab.views.raft.plan import visible_uncommitted
+from natslab.views.raft.columns import visible_uncommitted
 from natslab.views.raft.state import (
-    TIMEOUT_MAX,
-    TIMEOUT_MIN,
     Election,
     Group,
     Member,
@@ -31,16 +29,6 @@ Summary = tuple[str, str]
 
 def describe(state: State) -> Summary:
     """Return the headline and note for the most urgent condition, without timings."""
-    return _summarize(state, timed=False)
-
-
-def describe_timed(state: State) -> Summary:
-    """Return the headline and note for the picture, including timings."""
-    return _summarize(state, timed=True)
-
-
-def _summarize(state: State, *, timed: bool) -> Summary:
-    """Return the headline and note for the shown group or the group list; `timed` includes timings."""
     group = analysis.focused_group(state)
     if group is None:
         return _describe_list(state)
@@ -55,7 +43,7 @@ def _summarize(state: State, *, timed: bool) -> Summary:
         _describe_unreachable,
         _describe_lag,
     )
-    summary = next((result for check in checks if (result := check(state, group, timed))), None)
+    summary = next((result for check in checks if (result := check(state, group))), None)
     sentence, note = summary or _describe_healthy(state, group)
     return sentence, _join_notes(note, _describe_other_groups(state, group))
 
@@ -107,7 +95,7 @@ def inflect(names: Sequence[object], singular: str, plural: str) -> str:
 # --- sentences, the most urgent first -----------------------------------------------------------
 
 
-def _describe_election(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_election(state: State, group: Group) -> Summary | None:
     """Return the headline and note for a running election, or None if there is none."""
     election = open_election(group)
     if election is None:
@@ -144,10 +132,6 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
         f"{election.candidate} has {pluralize(len(received), 'vote')}, including its own, and needs {need}."
     )
     stale = [m for m in claimed_leaders(state, group) if m.term < election.term]
-    if timed and election.silence >= 1:
-        silence = f"It received no heartbeat for {election.silence:.1f} s."
-        after = f"{request} after {election.silence:.1f} s without a heartbeat."
-        note = after if in_flight or refused else silence if stale else f"{silence} {note}"
     if stale:
         note += f" {_describe_claim(state, group, stale[0])}."
     return sentence, note
@@ -162,7 +146,7 @@ def _describe_claim(state: State, group: Group, old: Member) -> str:
     )
 
 
-def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_stale_leader(state: State, group: Group) -> Summary | None:
     """Return the headline and note if a member claims to lead in an outdated term, else None."""
     stale = analysis.stale_leaders(state, group)
     if not stale:
@@ -193,7 +177,7 @@ def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary |
     return first_fitting(sentence, short), note
 
 
-def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_no_quorum(state: State, group: Group) -> Summary | None:
     """Return the headline and note if no partition of a replicated group has a quorum, else None."""
     sides = analysis.find_partitions(state, group)
     if len(group.peers) < 2 or any(s.has_quorum for s in sides):
@@ -212,7 +196,7 @@ def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | No
     return f"There is no quorum: {need}, but {reached}.", note + waits
 
 
-def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_leaderless(state: State, group: Group) -> Summary | None:
     """Return the headline and note if a replicated group had a leader but has none now, else None."""
     if leader_of(state, group) is not None or not group.leader or len(group.peers) < 2:
         return None
@@ -230,10 +214,7 @@ def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | N
     if not status:
         note = f"One of {join_names(waiting)} will request votes soon." if len(waiting) > 1 else ""
         return f"There is no leader for {format_group(group)}.", note
-    when = (
-        f", at a random time {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat" if timed else ""
-    )
-    note = f"The first follower whose election timer expires will request votes{when}."
+    note = "The first follower whose election timer expires will request votes."
     return first_fitting(
         f"The leader, {former}, {status}. {_describe_unreached(waiting)}.", f"The leader, {former}, {status}."
     ), note
@@ -244,7 +225,7 @@ def _describe_unreached(names: list[str]) -> str:
     return f"{join_names(names)} no longer {inflect(names, 'receives', 'receive')} heartbeats"
 
 
-def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_isolated_leader(state: State, group: Group) -> Summary | None:
     """Return the headline and note if the leader of a replicated group cannot reach a quorum, else None."""
     leader = leader_of(state, group)
     if leader is None or len(group.peers) < 2:
@@ -265,12 +246,11 @@ def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summar
             f"{inflect(range(first, last + 1), 'is', 'are')} not committed."
         )
     if len(others) >= group.quorum:
-        when = f" {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat" if timed else ""
-        parts.append(f"{_describe_unreached(others)}; one of them will request votes{when}.")
+        parts.append(f"{_describe_unreached(others)}; one of them will request votes.")
     return sentence, " ".join(parts)
 
 
-def _describe_unreachable(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_unreachable(state: State, group: Group) -> Summary | None:
     """Return the headline and note if the leader cannot reach some members, else None."""
     leader = leader_of(state, group)
     if leader is None:
@@ -316,7 +296,7 @@ def _describe_broken_links(spare: int) -> str:
     return f"Some followers cannot reach each other, so {failures} can stop it."
 
 
-def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
+def _describe_lag(state: State, group: Group) -> Summary | None:
     """Return the headline and note if a follower is at least three entries behind, else None."""
     lags = analysis.follower_lags(state, group)
     leader = leader_of(state, group)
