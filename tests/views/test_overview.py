@@ -100,7 +100,7 @@ def test_unresponsive_servers_stay_on_a_crowded_map():
     nodes[-1].up = False
     marks = shown(servers=nodes).check()
     assert {"srv/west-node-5/cross", "servers/more"} <= set(marks) and "srv/west-node-4" not in marks
-    assert marks["cluster/1/floor"].y > marks["cluster/0/floor"].y
+    assert marks["cluster/1/floor"].x > marks["cluster/0/floor"].x + marks["cluster/0/floor"].w
 
 
 def test_headline_does_not_call_the_servers_up_if_others_may_be_missing():

@@ -402,7 +402,7 @@ def test_connz_report_reconciles_the_client_list() -> None:
 
 def test_several_accounts_are_planes() -> None:
     scene = check(topology, accounts().state)
-    assert {"A", "AUDIT", "orders.>", "shop.orders.>"} <= set(texts(scene))
+    assert mentions(texts(scene), "A", "AUDIT", "orders.>", "shop.orders.>")
     assert not any(m.key.startswith("acct/") for m in topology.draw(busy().state).marks)
 
 

@@ -11,8 +11,8 @@ For lessons:
 The view can be filtered by a finding's name, server, account or rule.
 """
 
-from natslab.views.overview.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.overview.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.overview.state import State, fold, start
 from natslab.views.overview.summary import describe, table
 
-__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = ["FLUID", "SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

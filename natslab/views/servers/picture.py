@@ -7,9 +7,10 @@ from statistics import median
 from typing import NamedTuple
 
 from natslab._util.text import format_elapsed, pluralize
+from natslab.drawing import boxes
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
-from natslab.drawing.text import fit, short_name
+from natslab.drawing.text import short_name
 from natslab.views._contract import blank_scene
 from natslab.views.servers import summary
 from natslab.views.servers.state import RATES, State
@@ -45,27 +46,25 @@ class _Column(NamedTuple):
 def draw(state: State) -> Scene:
     """Return the scene: a row of charts for each shown server, with restarts and slow consumers marked."""
     scene = blank_scene(state, "servers", TITLE, SOURCES, *summary.describe(state))
-    scene.width = state.width
     shown = state.shown
     if not shown:
         return scene
     columns, pen = _build_columns(state, shown), Pen("axis")
     for column in columns:
-        pen.label(column.field, column.left, TOP - 24, summary.FIELDS[column.field], "t11 w6")
+        pen.label(column.field, column.left, TOP - 24, summary.FIELDS[column.field], "t12 w5")
         scale = ("0 to " if state.width == WIDTH else "≤ ") + summary.format_value(
             column.field, column.max_value
         )
-        pen.label(
-            f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", max_width=column.width + 4
-        )
-    end = TOP + ROW * len(shown)
+        pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t12 ink3")
+    end, rows = float(TOP), []
+    for name in shown:
+        row, rise = _draw_row(state, name, columns)
+        rows.append(row.group(f"{short_name(name)} is {state.servers[name]}.", y=end + rise))
+        end += rise + ROW
     for column in columns:
         _draw_time_axis(pen, state, column, end)
-    pen.label("span", 24, end + 40, "The number below each chart is its latest value.", "t11 ink3")
-    scene.marks += pen.marks
-    for i, name in enumerate(shown):
-        row = _draw_row(state, name, columns)
-        scene.marks.append(row.group(f"{short_name(name)} is {state.servers[name]}.", y=TOP + i * ROW))
+    pen.label("span", 24, end + 40, "The number below each chart is its latest value.", "t12 ink3")
+    scene.marks = [*pen.marks, *rows]
     scene.height = end + 54
     if any(map(state.slow, shown)):
         scene.legend.append(Legend("dead fill", "circle", "slow consumer"))
@@ -97,27 +96,33 @@ def _draw_time_axis(pen: Pen, state: State, column: _Column, y: float) -> None:
             continue
         x, age = column.left + column.width * i / 2, column.span * (1 - i / 2)
         text = f"−{format_elapsed(age, hours=True)}" if age else newest
-        pen.label(f"{column.field}/tick{i}", x, y + 17, text, f"t11 ink3{anchor}")
+        pen.label(f"{column.field}/tick{i}", x, y + 17, text, f"t12 ink3{anchor}")
         d += f"M{x:.1f} {y}V{y + 4}"
     pen.path(f"{column.field}/time", d, "edge ink3")
 
 
-def _draw_row(state: State, name: str, columns: list[_Column]) -> Pen:
-    """Return a pen with one server's row: its name, state, charts and slow consumer markers."""
-    pen = Pen(f"srv/{name}")
-    pen.path("rule", f"M24 0.5H{state.width - 24}", "edge hair")
-    status = [] if state.answers(name) else [(f"  {state.servers[name]}", "t12 ink2")]
-    pen.label("name", 24, 20, [(fit(name, state.width - 370, "t13 w6"), "t13 w6"), *status])
-    if count := state.series[name][-1].slow_consumers:
-        slow = f"{pluralize(count, 'slow consumer')} since startup"
-        pen.label("slow", state.width - 24, 20, slow, "t11 ink2 end")
+def _draw_row(state: State, name: str, columns: list[_Column]) -> tuple[Pen, float]:
+    """Return a pen with a server's name, state, charts and slow consumer markers.
+
+    Also return the pixels by which a heading of several lines rises above the pen's y = 0.
+    """
+    pen, count = Pen(f"srv/{name}"), state.series[name][-1].slow_consumers
+    status = "" if state.answers(name) else f"  {state.servers[name]}"
+    slow = f"{pluralize(count, 'slow consumer')} since startup" * bool(count)
+    heading = boxes.spread(
+        boxes.text(f"{pen.key}/name", [(name, "t13 w6"), (status, "t12 ink2")]),
+        boxes.text(f"{pen.key}/slow", slow, "t12 ink2"),
+    )(state.width - 48)
+    rise = heading.height - 18
+    pen.path("rule", f"M24 {0.5 - rise:g}H{state.width - 24}", "edge hair")
+    heading.paint(boxes.Sheet(pen.marks), 24, 6 - rise, heading.height)
     for column in columns:
         _draw_chart(pen, state, name, column)
     last = columns[-1]
     for t, _ in state.slow(name)[-20:]:
         if t >= last.begin:
             pen.circle(f"slow/{t}", last.x(t), last.y(0) - 2, 4, "dead fill")
-    return pen
+    return pen, rise
 
 
 def _draw_chart(pen: Pen, state: State, name: str, column: _Column) -> None:

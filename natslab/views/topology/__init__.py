@@ -16,7 +16,7 @@ The headline depends only on names and states. Rates appear in the picture and t
 
 from natslab.views.topology.fold import fold, step
 from natslab.views.topology.graph import dot
-from natslab.views.topology.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.topology.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.topology.sides import sides
 from natslab.views.topology.state import Client, Node, State, Wire, leader_of, start
 from natslab.views.topology.steps import DESCRIBES_STATE, NARRATED, concerns, keeps_headline
@@ -25,6 +25,7 @@ from natslab.views.topology.table import table
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",

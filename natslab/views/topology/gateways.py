@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from natslab._util.text import format_int, format_interval, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Group, Mark
@@ -52,24 +54,27 @@ def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adja
                 f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL_RISE, _cluster_names(a, b)
             )
         )
+    return Group(key=key, marks=marks, **describe_gateways(a, b, wires, rates))
+
+
+def describe_gateways(a: Box, b: Box, wires: list[Wire], rates: Rates) -> dict[str, Any]:
+    """Return the tooltip, the data and the menu of the mark for the gateways between two clusters."""
     title = (
         f"Gateways between {sanitize_text(a.group.name)} and {sanitize_text(b.group.name)}: "
-        f"{_format_status(wires)}."
+        f"{format_status(wires)}."
     )
     if rates is not None:
         from_, back = (pluralize(round(r), "message") for r in rates)
         title += f" {from_} per second from {sanitize_text(a.group.name)}, and {back} in the other direction."
-    return Group(
-        key=key,
-        marks=marks,
-        title=title,
-        state={"connections": connected},
-        actions=_build_actions(wires, _cluster_names(a, b)),
-        classes="menu" if any(w.is_managed for w in wires) else "",
-    )
+    return {
+        "title": title,
+        "state": {"connections": sum(w.there for w in wires)},
+        "actions": _build_actions(wires, _cluster_names(a, b)),
+        "classes": "menu" if any(w.is_managed for w in wires) else "",
+    }
 
 
-def _format_status(wires: list[Wire]) -> str:
+def format_status(wires: list[Wire]) -> str:
     """Return the gateways' status, e.g. "1 of 4 cut", "+200 ms each way" or "4 connections".
 
     If all are blocked, the text does not say so: it is the connection count, or "no connection".
@@ -117,22 +122,31 @@ def _draw_adjacent(
             baseline = y + 19 if i else y - 11
             pen.label(f"rate{i}", x, baseline, text, "t12 w6 num middle")
     pen.label("word", x, a.title, "gateways", "t12 middle")
-    if text_width(_format_status(wires), "t11") <= x1 - x0 + 4:
-        pen.label("note", x, a.title + NOTE, _format_status(wires), "t11 ink3 middle")
+    if text_width(format_status(wires), "t12") <= x1 - x0 + 4:
+        pen.label("note", x, a.title + NOTE, format_status(wires), "t12 ink3 middle")
     return pen.marks
+
+
+def trace_gateway(a: Box, b: Box, *, is_adjacent: bool) -> Curve:
+    """Return the line from one cluster's panel to another's."""
+    side = 1 if a.x < b.x else -1
+    if is_adjacent:
+        x0, x1 = (a.end + 4, b.x - 4) if a.x < b.x else (a.x - 4, b.end + 4)
+        return Curve.straight((x0, a.axis - side * LINE_OFFSET), (x1, a.axis - side * LINE_OFFSET))
+    y = a.bottom
+    return Curve((a.middle, y), (a.middle + 30 * side, y + 36), (b.middle - 30 * side, y + 36), (b.middle, y))
 
 
 def _draw_distant(
     key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str
 ) -> list[Mark]:
     """Return two marks, a curve and its label, that join non-adjacent panels below those between them."""
-    y = a.bottom
-    curve = Curve((a.middle, y), (a.middle + 30, y + 36), (b.middle - 30, y + 36), (b.middle, y))
-    text = blocked_state(wires) if all(w.blocked for w in wires) else _format_status(wires)
+    curve = trace_gateway(a, b, is_adjacent=False)
+    text = blocked_state(wires) if all(w.blocked for w in wires) else format_status(wires)
     if rates is not None and round(sum(rates)) > 0:
         text = f"{format_int(round(rates[0]))} →, ← {format_int(round(rates[1]))}"
     x, low = curve.at(0.5)
     return [
         path(f"{key}/way", curve.path(), classes, max(2.0, stroke_width(rates)), dash=dash),
-        label(f"{key}/rate", x, low - 7, text, "t11 ink2 num middle"),
+        label(f"{key}/rate", x, low - 7, text, "t12 ink2 num middle"),
     ]

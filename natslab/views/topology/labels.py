@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from natslab._util.text import format_interval, join_names, pluralize
-from natslab.drawing.text import sanitize_text, short_name
+from natslab.drawing.text import sanitize_text, short_name, text_width
+from natslab.views.topology.plan import Box
 from natslab.views.topology.sides import Group
 from natslab.views.topology.state import Node, Wire
 from natslab.views.topology.visible import Seen, hub_of
@@ -28,6 +30,18 @@ def local_name(group: Group, name: str) -> str:
     """
     rest = name.removeprefix(f"{group.name}-") if group.cluster and group.name else name
     return sanitize_text(rest if rest and not rest.isdecimal() else name)
+
+
+def tag_servers(box: Box, radius: float) -> dict[str, str]:
+    """Return the text for the circle of each of a panel's servers: its name if all fit, or else a short tag."""
+    names = {node.name: local_name(box.group, node.name) for node in box.nodes}
+    endings = {name: re.split(r"[-_. ]", text)[-1] for name, text in names.items()}
+    initials = {name: text[:1].upper() + text[len(text.rstrip("0123456789")) :] for name, text in names.items()}
+    for tags in (names, endings, initials) if box.group.cluster else (names, initials):
+        fits = all(tag and text_width(tag, "t12") <= 2 * radius - 4 for tag in tags.values())
+        if fits and len(set(tags.values())) == len(tags):
+            return tags
+    return {name: chr(ord("A") + i) for i, name in enumerate(names)}
 
 
 def server_versions(nodes: Iterable[Node]) -> list[str]:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import pairwise
 
 import msgspec
 
 from natslab._util.text import natural_key
 from natslab.drawing.layout import Point
-from natslab.drawing.scene import NARROW, WIDTH
+from natslab.drawing.scene import WIDTH
+from natslab.drawing.text import text_width
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.sides import Group, links_between
 from natslab.views.topology.state import Node, State, Wire
@@ -25,7 +27,7 @@ MAX_LABELLED = 5  # in larger clusters the curved links have no space for rates
 SINGLE_WIDTH = 140.0  # the width of a panel with one server
 SLIM_WIDTH = 100.0  # the same, when three such panels share a narrow picture
 MAX_SERVERS, MAX_LEAFS, MAX_CLUSTERS = 7, 6, 3  # drawn: servers per cluster, leafnodes, clusters
-LANE, LINES, LINE = 80.0, 4, 15.0  # client names: column width, lines per column, line pitch
+LANE, LINES, LINE = 80.0, 4, 15.0  # client names: least column width, lines per column, line pitch
 
 
 class Box(msgspec.Struct):
@@ -40,7 +42,7 @@ class Box(msgspec.Struct):
     w: float = 0.0
     top: float = TOP
     axis: float = TOP + AXIS
-    title: float = 0.0  # baseline; the note is NOTE below
+    title: float = 0.0  # baseline of the caption's first line
     bottom: float = 0.0
 
     @property
@@ -59,7 +61,9 @@ class Box(msgspec.Struct):
         return len(self.group.nodes) - sum(node.state != "removed" for node in self.nodes)
 
 
-NOTE, R = 17.0, 26.0
+NOTE, R = 18.0, 26.0  # from a title to its note; radius of a server
+PADDING = 12.0  # beside a panel's caption
+GUTTER = 44.0  # to the left of stacked panels, for the links between them
 
 
 class Plan(msgspec.Struct):
@@ -70,10 +74,12 @@ class Plan(msgspec.Struct):
     r: float  # radius of a server that shares its panel
     pitch: float
     labels: bool  # whether the row labels are drawn on the left
-    outline: tuple[float, float, float, float] | None  # x, y, w, h of the supercluster
-    bottom: float
-    rest: list[Group]  # groups that do not fit
-    width: int  # picture width; narrow only if everything fits
+    rest: list[Group]  # groups that are not drawn
+    width: int  # of the picture
+    is_stacked: bool = False  # the panels are one below the other, because they do not fit side by side
+    is_supercluster: bool = False
+    outline: tuple[float, float, float, float] | None = None  # x, y, w, h of the supercluster
+    bottom: float = 0.0
 
     @property
     def right(self) -> float:
@@ -111,71 +117,79 @@ class Plan(msgspec.Struct):
             return self.pitch
         return min(
             2 * (self.right - box.middle),
-            2 * (box.middle - (LEFT if self.width == WIDTH else LABELS)),
+            2 * (box.middle - (LEFT if self.labels else LABELS)),
             max(box.w + 24, 40.0 if len(self.boxes) > 1 else 900.0),
         )
 
 
 def plan_topology(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
-    """Return the widest-spaced layout that fits, dropping row labels, servers or panels if necessary."""
+    """Return the widest-spaced layout that fits. Panels that do not fit side by side are stacked.
+
+    Everything has its x; `place_rows` or the stacked drawing then gives it its y.
+    """
     leafs = [g for g in groups if g.leaf]
     core = [g for g in groups if not g.leaf]
     rest = core[MAX_CLUSTERS:] + leafs[MAX_LEAFS:]
     boxes = [Box(g, _nodes_to_draw(state, g), "core") for g in core[:MAX_CLUSTERS]]
     beside = [Box(g, _nodes_to_draw(state, g), "left", i) for i, g in enumerate(leafs[:MAX_LEAFS])]
     supercluster = any(w.type == "gateway" for w in wires)
-    narrow = state.width != WIDTH and not (state.detail and any(a.imports for a in state.accounts.values()))
-    narrow = (
-        narrow and _min_width([*boxes, *beside], PITCH[0], wires, supercluster, True) <= NARROW - 2 * LABELS
-    )
+    narrow, available = state.width < WIDTH, state.width - 2 * LABELS
     # The simple level has no subjects on its links, so leafnodes fit on both sides of a single hub.
-    slim = not state.detail and len(boxes) == 1 < len(beside)
+    slim = narrow and not state.detail and len(boxes) == 1 < len(beside)
     slim = slim and all(len(box.nodes) == 1 for box in (*boxes, *beside))
     for box in (*boxes, *beside):
         box.slim = slim
-    if slim or not narrow:
-        for i, box in enumerate(beside):
-            box.side, box.row = "right" if i % 2 else "left", i // 2
-        if supercluster:
-            _assign_leaf_sides(beside, boxes, wires)
+    sides = ["right" if i % 2 else "left" for i in range(len(beside))]
+    if supercluster and boxes:  # next to its hub
+        sides = ["left" if links_between(wires, leaf.group, boxes[0].group) else "right" for leaf in beside]
     boxes += beside
-    width = NARROW if narrow else WIDTH
-    right, labels = width - LABELS, not narrow
-    while not narrow:
-        need = _min_width(boxes, PITCH[1], wires, supercluster)
-        if need <= right - LEFT:
-            break
-        labels = False
-        if need <= right - LABELS or _min_width(boxes, PITCH[0], wires, supercluster) <= right - LABELS:
-            break
-        largest = max((b for b in boxes), key=lambda b: len(b.nodes))
-        if len(largest.nodes) < 3:
-            dropped = max((b for b in boxes if b.side != "core"), key=lambda b: b.row, default=boxes[-1])
-            boxes.remove(dropped)
-            rest.insert(0, dropped.group)
-        else:
-            largest.nodes = largest.nodes[:-1]
-    start = LEFT if labels else LABELS
-    available = right - start
-    pitch = next(
-        (
-            p
-            for p in range(int(PITCH[2]), int(PITCH[0]), -1)
-            if _min_width(boxes, p, wires, supercluster, narrow) <= available
-        ),
-        PITCH[0],
-    )
-    return _position_boxes(boxes, float(pitch), start, width, wires, supercluster, labels, rest)
 
+    def fits(pitch: float, width: float) -> bool:
+        return _min_width(boxes, pitch, wires, supercluster, narrow) <= width
 
-def _assign_leaf_sides(leafs: list[Box], core: list[Box], wires: list[Wire]) -> None:
-    """Set each leafnode panel's side and row to be next to its hub; use one side if both do not fit."""
-    sides = ["left" if links_between(wires, leaf.group, core[0].group) else "right" for leaf in leafs]
     for choice in (sides, sides[:1] * len(sides)):
-        for i, (leaf, side) in enumerate(zip(leafs, choice, strict=True)):
+        for i, (leaf, side) in enumerate(zip(beside, choice, strict=True)):
             leaf.side, leaf.row = side, choice[:i].count(side)
-        if _min_width([*core, *leafs], PITCH[0], wires, True) <= WIDTH - 2 * LABELS:
-            return
+        if fits(PITCH[0], available):
+            labels = state.detail and not narrow and fits(PITCH[1], available + LABELS - LEFT)
+            room = available + (LABELS - LEFT) * labels
+            pitch = next(p for p in range(int(PITCH[2]), 0, -1) if fits(p, room))
+            plan = Plan(boxes, {}, _radius(pitch), float(pitch), labels, rest, state.width, False, supercluster)
+            _place_columns(plan, wires)
+            if not any(map(_has_long_names, boxes)):
+                return plan
+            break
+    return _stack(boxes, rest, state.width)
+
+
+def _radius(pitch: float) -> float:
+    """Return the radius of servers that are `pitch` px apart."""
+    return R if pitch >= 84 else 20.0 if pitch >= 56 else 17.0
+
+
+def _has_long_names(box: Box) -> bool:
+    """Return whether the name of a panel, or of one of its servers, would take more than two of its lines."""
+    names = (box.group.name, *(node.name.removeprefix(f"{box.group.name}-") for node in box.nodes))
+    return any(text_width(name, "t14 w6") > 2 * (box.w - 2 * PADDING) for name in names)
+
+
+def _stack(boxes: list[Box], rest: list[Group], width: int) -> Plan:
+    """Return the layout in which each panel takes the whole width, apart from a gutter for the links."""
+    x = LABELS + GUTTER * (len(boxes) > 1)
+    inner, gaps = width - LABELS - x, max(1, *(len(box.nodes) - 1 for box in boxes))
+    pitch = min(PITCH[2], (inner - 2 * R - 8) // gaps, max(PITCH[0], (inner - 2 * _padding(PITCH[2])) // gaps))
+    plan = Plan(boxes, {}, min(_radius(pitch), pitch / 2 - 3), pitch, False, rest, width, is_stacked=True)
+    for box in boxes:
+        box.x, box.w, box.row, box.slim = x, inner, 0, False
+        place_servers(plan, box)
+    return plan
+
+
+def place_servers(plan: Plan, box: Box, middle: float | None = None) -> None:
+    """Set the places of a panel's servers: on its axis, around `middle` or else its own."""
+    first = (box.middle if middle is None else middle) - plan.pitch * (len(box.nodes) - 1) / 2
+    for i, node in enumerate(box.nodes):
+        plan.places[node.name] = (round(first + plan.pitch * i, 2), box.axis)
 
 
 def _nodes_to_draw(state: State, group: Group) -> list[Node]:
@@ -239,68 +253,45 @@ def sag_depth(count: int, distance: int) -> float:
     return 52.0 + 32 * (distance - 2) if count <= MAX_LABELLED else 46.0 + 16 * (distance - 2)
 
 
-def _position_boxes(
-    boxes: list[Box],
-    pitch: float,
-    start: float,
-    width: int,
-    wires: list[Wire],
-    supercluster: bool,
-    labels: bool,
-    rest: list[Group],
-) -> Plan:
-    """Set the position and size of every panel in place, and return the complete layout."""
-    top_row = _top_row(boxes)
-    narrow = width != WIDTH
+def _place_columns(plan: Plan, wires: list[Wire]) -> None:
+    """Set the x and the width of every panel."""
+    top_row, narrow, start = _top_row(plan.boxes), plan.width < WIDTH, LEFT if plan.labels else LABELS
     gaps = [_gap_range(a, b, wires, narrow) for a, b in pairwise(top_row)]
-    free = width - LABELS - start - _min_width(boxes, pitch, wires, supercluster, narrow)
-    grown = [min(max_gap - min_gap, free / len(gaps)) for min_gap, max_gap in gaps] if gaps else []
-    grown = [max(0.0, g) for g in grown]
+    free = plan.right - start - _min_width(plan.boxes, plan.pitch, wires, plan.is_supercluster, narrow)
+    grown = [max(0.0, min(max_gap - min_gap, free / len(gaps))) for min_gap, max_gap in gaps]
     x = start + max(0.0, free - sum(grown)) / 2
-    if not gaps:
-        # Centre a single panel, as far as the row labels allow.
-        x = max(start, (width - _box_width(top_row[0], pitch)) / 2) if top_row else start
-    r = R if pitch >= 84 else 20.0 if pitch >= 56 else 17.0
-    sag = max([sag_depth(len(b.nodes), len(b.nodes) - 1) for b in top_row] or [0.0])
-    extra = 16.0 if any(b.group.leaf for b in boxes) else 0.0  # a line for a leafnode's stored messages
-    title = TOP + AXIS + max(R + 38 + extra, sag + 34 if sag else 0.0)
-    places: dict[str, tuple[float, float]] = {}
+    if len(top_row) == 1:  # centred, as far as the row labels allow
+        x = max(start, (plan.width - _box_width(top_row[0], plan.pitch)) / 2)
     for i, box in enumerate(top_row):
-        if supercluster and box.side == "core" and (i == 0 or top_row[i - 1].side != "core"):
-            x += MARGIN
-        box.x, box.w, box.title, box.bottom = x, _box_width(box, pitch), title, title + NOTE + 15
-        x += box.w
-        if supercluster and box.side == "core" and (i + 1 == len(top_row) or top_row[i + 1].side != "core"):
-            x += MARGIN
-        if i < len(gaps):
-            x += gaps[i][0] + grown[i]
-    bottom = title + NOTE + 15
-    core = [b for b in top_row if b.side == "core"]
-    outline = None
-    if supercluster and len(core) > 1:
-        below = 44.0 if len(core) > 2 else MARGIN
-        outline = (
-            core[0].x - MARGIN,
-            TOP - MARGIN,
-            core[-1].end - core[0].x + 2 * MARGIN,
-            bottom - TOP + MARGIN + below,
-        )
-        bottom += below
-    for row in range(1, 1 + max([b.row for b in boxes] or [0])):
-        top = bottom + ROW
+        is_outlined = plan.is_supercluster and box.side == "core"
+        x += MARGIN * (is_outlined and (i == 0 or top_row[i - 1].side != "core"))
+        box.x, box.w = x, _box_width(box, plan.pitch)
+        x += box.w + MARGIN * (is_outlined and (i + 1 == len(top_row) or top_row[i + 1].side != "core"))
+        x += gaps[i][0] + grown[i] if i < len(gaps) else 0
+    for box in plan.boxes:
+        above = next(b for b in top_row if b.side == box.side) if box.row else box
+        box.x, box.w = above.x, above.w
+        place_servers(plan, box)
+
+
+def place_rows(plan: Plan, measure_caption: Callable[[Box], float]) -> None:
+    """Set the y of panels that are side by side, and of their servers, given the heights of their captions."""
+    extra = 16.0 if any(b.group.leaf for b in plan.boxes) else 0.0  # a line for a leafnode's stored messages
+    for row in range(1 + max(b.row for b in plan.boxes)):
+        boxes = [box for box in plan.boxes if box.row == row]
+        sag = max(sag_depth(len(box.nodes), len(box.nodes) - 1) for box in boxes)
+        top = plan.bottom + ROW if row else TOP
+        axis = top + (30 + R if row else AXIS)
+        title = axis + max(R + 38 + extra, sag + 36 if sag else 0.0)
+        plan.bottom = title - 4 + max(2 * NOTE, *map(measure_caption, boxes))
         for box in boxes:
-            if box.row == row:
-                above = next(b for b in top_row if b.side == box.side)
-                box.x, box.w = above.x, above.w
-                box.top, box.axis = top, top + 30 + R
-                box.title = box.axis + R + 34 + extra
-                box.bottom = box.title + NOTE + 15
-        bottom = top + 2 * R + 64 + extra + NOTE + 15
-    for box in boxes:
-        first = box.middle - pitch * (len(box.nodes) - 1) / 2
-        for i, node in enumerate(box.nodes):
-            places[node.name] = (round(first + pitch * i, 2), box.axis)
-    return Plan(boxes, places, r, pitch, labels, outline, bottom, rest, width)
+            box.top, box.axis, box.title, box.bottom = top, axis, title, plan.bottom
+            place_servers(plan, box)
+        core = [box for box in boxes if box.side == "core"]
+        if plan.is_supercluster and len(core) > 1:
+            plan.bottom += 44.0 if len(core) > 2 else MARGIN
+            x, y = core[0].x - MARGIN, top - MARGIN
+            plan.outline = (x, y, core[-1].end + MARGIN - x, plan.bottom - y)
 
 
 def link_curve(plan: Plan, wire: Wire) -> Curve | Elbow | None:

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, format_interval, join_names, natural_key, pluralize, spell_number
-from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
+from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, text_width
 from natslab.views._contract import describe_outage
 from natslab.views.topology.labels import format_names, server_versions
 from natslab.views.topology.sides import Group, links_between, partitions_of
@@ -50,7 +50,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
     for piece in filter(None, notes):
         if len(f"{note} {piece}") <= NOTE:
             note = f"{note} {piece}".strip()
-    return shorten(sentence, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
+    return sentence, note
 
 
 _LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
@@ -87,7 +87,7 @@ def _describe_external(topo: Seen) -> Summary:
         note += f" There are leafnode connections on {format_names(hubs)}."
     if state.broken_links:
         text = f"A link is down on {format_names(state.broken_links)}. {text}"
-    return shorten(text, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
+    return text, note
 
 
 def describe_available(state: State) -> str:

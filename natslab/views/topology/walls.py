@@ -45,7 +45,7 @@ def draw_wall(
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y[0]:g}V{y[1]:g}", "wall", 3)
     pen.label("word", x, label_y, status, "t12 w6 middle")
-    pen.label("age", x, label_y + 14, format_age(now, wires), "t11 ink2 middle")
+    pen.label("age", x, label_y + 14, format_age(now, wires), "t12 ink2 middle")
     return pen.group(
         f"No data passes between {names}{suffix}.",
         state={"state": status, "wires": len(wires)},
@@ -79,15 +79,15 @@ def draw_short_wall(
     title = f"The link between {short_name(wire.a)} and {short_name(wire.b)} is {wire.state}."
     mark = pen.group(title, state={"state": wire.state}, actions=[heal_action([wire])], classes="menu")
     text = f"{wire.state} {format_age(now, [wire])}"
-    width = text_width(text, "t11")
+    width = text_width(text, "t12")
     if curved and outermost:
-        return mark, [label(f"{key}/age", x + 9, y + 15, text, "t11 ink2")]
+        return mark, [label(f"{key}/age", x + 9, y + 15, text, "t12 ink2")]
     if curved:
         # Other links may pass under a curved one, so put the label above it, beside the wall.
         ground = rect(f"{key}/ground", x + 17, y - 16, width + 6, 13, "panel fill", 3)
-        return mark, [ground, label(f"{key}/age", x + 20, y - 6, text, "t11 ink2")]
+        return mark, [ground, label(f"{key}/age", x + 20, y - 6, text, "t12 ink2")]
     if width < abs(x1 - x0) + 10:
-        return mark, [label(f"{key}/age", x, y - 24, text, "t11 ink2 middle")]
+        return mark, [label(f"{key}/age", x, y - 24, text, "t12 ink2 middle")]
     return mark, []
 
 

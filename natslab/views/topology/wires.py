@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import math
+from typing import Any
 
 from natslab._util.text import command, format_int, format_interval, join_names, pluralize
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.shapes import cross
-from natslab.drawing.text import fit, sanitize_text, short_name, text_width
+from natslab.drawing.text import isolate, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.labels import format_link_state
-from natslab.views.topology.plan import MAX_LABELLED, Box, link_curve
+from natslab.views.topology.plan import MAX_LABELLED, PADDING, Box, link_curve
 from natslab.views.topology.state import Wire
 from natslab.views.topology.visible import (
     Seen,
     count_stored_since,
     count_subjects,
-    single_links,
     subjects_to_hub,
     subjects_to_leaf,
     total_rates,
@@ -41,12 +43,12 @@ def draw_cross(key: str, x: float, y: float) -> Mark:
     return path(key, cross(round(x, 2), round(y, 2), 4.5), "edge dead round", 2)
 
 
-def draw_links(topo: Seen, walls: Walls) -> list[Mark]:
-    """Return a mark for each individually drawn link, adding walls for blocked ones to `walls`."""
+def draw_links(topo: Seen, walls: Walls, wires: list[Wire]) -> list[Mark]:
+    """Return a mark for each of these links, adding walls for blocked ones to `walls`."""
     live = {n.name for n in topo.nodes if n.live}
     crossed: list[tuple[float, float]] = []
     marks: list[Mark] = []
-    for wire in single_links(topo):
+    for wire in wires:
         curve = link_curve(topo.plan, wire)
         if curve is not None:
             marks.append(_draw_link(topo, walls, wire, curve, {wire.a, wire.b} <= live, crossed))
@@ -88,13 +90,18 @@ def _draw_link(
     pen.add(*_draw_label(topo, wire, curve, rates))
     if wire.type == "leafnode":
         pen.add(*_draw_leaf_details(topo, wire))
-    return pen.group(
-        _format_tooltip(wire, rates),
-        state=_link_details(wire, rates),
-        actions=link_actions(wire),
-        classes="menu" if wire.is_managed else "",
-        light=[f"srv/{wire.a}", f"srv/{wire.b}"],
-    )
+    return pen.group(**describe_link(wire, rates))
+
+
+def describe_link(wire: Wire, rates: Rates) -> dict[str, Any]:
+    """Return the tooltip, the data and the menu of a link's mark."""
+    return {
+        "title": _format_tooltip(wire, rates),
+        "state": _link_details(wire, rates),
+        "actions": link_actions(wire),
+        "classes": "menu" if wire.is_managed else "",
+        "light": [f"srv/{wire.a}", f"srv/{wire.b}"],
+    }
 
 
 def _split_at_walls(
@@ -145,13 +152,50 @@ def _draw_label(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> l
     if not flat:
         clear = box_a is not None and box_a is box_b and len(box_a.nodes) <= MAX_LABELLED
         max_width = topo.plan.pitch - 6 if clear else 0.0
-    if not text or text_width(text, "t11") > max_width:
+    if not text or text_width(text, "t12") > max_width:
         return []
     strong, kind = (" w6", "late") if wire.state == "delayed" else (" ink2", "rate")
-    return [label(f"{wire.key}/{kind}", x, y - 9 if flat else y + 15, text, f"t11 num middle{strong}")]
+    return [label(f"{wire.key}/{kind}", x, y - 9 if flat else y + 15, text, f"t12 num middle{strong}")]
 
 
 # --- leafnodes --------------------------------------------------------------------------------
+
+
+def _find_leaf(topo: Seen, wire: Wire) -> tuple[Box, Box] | None:
+    """Return the leafnode's panel and the hub's, if a link joins two such panels."""
+    box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
+    if wire.type != "leafnode" or box_a is None or box_b is None or box_a.group.leaf == box_b.group.leaf:
+        return None
+    return (box_a, box_b) if box_a.group.leaf else (box_b, box_a)
+
+
+def _fit_subjects(topo: Seen, wire: Wire, leaf: Box, hub: Box) -> list[tuple[str, str]] | None:
+    """Return the (text, suffix) lines of subjects below a leafnode link; None if one is too long for that."""
+    x0, x1 = topo.plan.gap(leaf, hub)
+    arrows = "→←" if (leaf.side == "left") == (wire.a in leaf.group.names) else "←→"
+    directions = zip((subjects_to_hub(wire), subjects_to_leaf(wire)), arrows, strict=True)
+    lines = _layout_subjects([each for each in directions if each[0] and topo.state.detail], x1 - x0 - 6)
+    fits = all(text_width(text, "t12 mono") + text_width(tail, "t12") <= x1 - x0 for text, tail in lines)
+    return lines if fits else None
+
+
+def has_long_subjects(topo: Seen, wire: Wire) -> bool:
+    """Return whether a leafnode link's subjects have no room below it."""
+    panels = _find_leaf(topo, wire)
+    return panels is not None and _fit_subjects(topo, wire, *panels) is None
+
+
+def list_subjects(wire: Wire, *, has_ends: bool = False) -> Element:
+    """Return a leafnode link's first subjects in each direction; `has_ends` names the servers they come from."""
+    lines = []
+    for a, b, subjects in ((wire.a, wire.b, subjects_to_hub(wire)), (wire.b, wire.a, subjects_to_leaf(wire))):
+        key, font = f"{wire.key}/to/{b}", "t12 mono" + " strike ink3" * wire.blocked
+        more = f"and {count_subjects(subjects, LINES).format()} more" * (len(subjects) > LINES)
+        way = (f"from {a} " * has_ends + f"to {b}:") * bool(subjects)
+        shown = (boxes.text(f"{key}/{i}/name", subject, font) for i, subject in enumerate(subjects[:LINES]))
+        texts = boxes.text(key, way, "t12 ink3"), *shown, boxes.text(f"{key}/more", more, "t12 ink3")
+        lines.append(boxes.wrap(*texts, gap=10, line_gap=0))
+    return boxes.stack(*lines, gap=0)
 
 
 def _draw_leaf_details(topo: Seen, wire: Wire) -> list[Mark]:
@@ -159,29 +203,15 @@ def _draw_leaf_details(topo: Seen, wire: Wire) -> list[Mark]:
 
     Return [] unless it joins a drawn leafnode panel to a hub panel.
     """
-    box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
-    if box_a is None or box_b is None or box_a is box_b or box_a.group.leaf == box_b.group.leaf:
+    if (panels := _find_leaf(topo, wire)) is None:
         return []
-    leaf = box_a if box_a.group.leaf else box_b
-    x0, x1 = topo.plan.gap(box_a, box_b)
-    away = "→" if leaf.side == "left" else "←"
-    back = "←" if leaf.side == "left" else "→"
-    up, down = (
-        (subjects_to_hub(wire), subjects_to_leaf(wire))
-        if leaf is box_a
-        else (subjects_to_leaf(wire), subjects_to_hub(wire))
-    )
-    marks: list[Mark] = []
-    lines = [
-        (subjects, sign) for subjects, sign in ((up, away), (down, back)) if subjects and topo.state.detail
+    leaf, x, font = panels[0], sum(topo.plan.gap(*panels)) / 2, "t12 mono" + " strike ink3" * wire.blocked
+    marks: list[Mark] = [
+        label(f"{wire.key}/subject{i}", x, leaf.title + LINE * i, [(text, f"{font} middle"), (tail, "t12 ink3")])
+        for i, (text, tail) in enumerate(_fit_subjects(topo, wire, *panels) or ())
     ]
-    struck = " strike ink3" if wire.blocked else ""
-    for i, (text, suffix) in enumerate(_layout_subjects(lines, x1 - x0 - 12)):
-        runs = [(text, f"t11 mono{struck} middle"), (suffix, "t11 ink3")]
-        pos = round((x0 + x1) / 2, 2), leaf.title + LINE * i
-        marks.append(label(f"{wire.key}/subject{i}", pos[0], pos[1], runs))
     count = count_stored_since(topo.state, wire)
-    if count > 0 and leaf.group.domain and leaf is box_a:
+    if count > 0 and leaf.group.domain and wire.a in leaf.group.names:
         marks += _draw_stored(wire, leaf, count)
     return marks
 
@@ -210,8 +240,8 @@ def _wrap_subjects(
             omitted = len(rest) - take if len(lines) == max_lines - 1 else 0
             more = f" +{omitted}" if count_subjects(subjects).is_exact else " +more"
             text, tail = ", ".join(rest[:take]), f"{more * bool(omitted)} {arrow}"
-            if take == 1 or text_width(text, "t11 mono") + text_width(tail, "t11") <= max_width:
-                lines.append((fit(text, max_width - text_width(tail, "t11"), "t11 mono"), tail))
+            if take == 1 or text_width(text, "t12 mono") + text_width(tail, "t12") <= max_width:
+                lines.append((isolate(text), tail))
                 rest = rest[take:]
                 break
     return lines
@@ -221,14 +251,14 @@ def _draw_stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
     """Return the marks in a leafnode's panel for `count` messages stored since its link was blocked."""
     y, slots = leaf.title - 19, min(2, count)
     number, suffix = format_int(count), " stored"
-    width = text_width(number, "t12 w6") + text_width(suffix, "t11")
-    if 13 * slots + 4 + width > leaf.w - 26:
-        slots, suffix = 0, suffix if leaf.slim and width <= leaf.w - 26 else ""
-    pen, x = Pen(wire.key), leaf.x + 15
+    width = text_width(number, "t12 w6") + text_width(suffix, "t12")
+    if 13 * slots + 4 + width > leaf.w - 18:
+        slots, suffix = 0, suffix if leaf.slim and width <= leaf.w - 18 else ""
+    pen, x = Pen(wire.key), leaf.x + PADDING
     for i in range(slots):
         pen.rect(f"slot{i}", x + 13 * i, y - 10, 11, 11, "stored edge base-ground", 2.5, width=1.5)
     x += 13 * slots + 4 if slots else 0
-    pen.label("stored", x, y, [(number, "t12 w6 num"), (suffix, "t11 ink2")])
+    pen.label("stored", x, y, [(number, "t12 w6 num"), (suffix, "t12 ink2")])
     return pen.marks
 
 
