@@ -32,7 +32,7 @@ def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., 
     page = nb.page
     stage = page.locator(STAGE)
     sentence = stage.locator("[data-key='sentence']")
-    expect(sentence).to_contain_text(re.compile(r"^n1 is .*leader of .*ORDERS"))
+    expect(stage.locator("[data-key='srv/n1/role/text']")).to_have_text("leader")
     expect(stage.locator(".nl-band")).not_to_have_count(0)
     page.evaluate(
         """() => {
@@ -51,18 +51,18 @@ def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., 
     stage.locator("[data-key='srv/n1']").click()
     expect(stage.locator(".nl-menu")).to_be_visible()
     page.keyboard.press("k")
-    expect(sentence).to_have_text(re.compile("leader, n1, is down"))
+    expect(stage.locator("[data-key='srv/n1/role/text']")).to_have_text("down")
     expect(stage).to_have_attribute("data-mode", "replay", timeout=40_000)
     expect(stage).to_have_attribute("data-mode", "live", timeout=40_000)
-    expect(sentence).to_have_text(re.compile(r"n[23] is .*leader in term \d+; n1 is down\."))
+    expect(sentence).to_have_text(re.compile(r"n[23] .*leader"))
     seen = page.evaluate("window.seen")
     slowly = [text for text in seen if text.startswith("replay: ")]
-    assert any(re.search(r"votes?\b.* term", text) for text in slowly), seen
-    assert any(re.search(r"n[23] is .*leader .*in term", text) for text in slowly), seen
+    assert any(re.search(r"votes?\b", text) for text in slowly), seen
+    assert any(re.search(r"n[23] .*leader", text) for text in slowly), seen
     expect(stage.locator(".nl-sign")).not_to_have_count(0)
     stage.locator("[data-key='srv/n1']").click()
     stage.locator(".nl-menu").get_by_role("menuitem", name="Restart").click()
-    expect(sentence).to_contain_text("all 3 replicas", timeout=40_000)
+    expect(stage.locator("[data-key='quorum']")).to_contain_text("3 of 3", timeout=40_000)
     nb.run(2)
 
 

@@ -1,10 +1,24 @@
 """The simple level of the topology view, and the steps of its replay."""
 
 import pytest
+from msgspec.structs import replace
 
 from natslab.views import topology
-from tests.views.pictures import check_simple, simple_marks
-from tests.views.topologies import Story, accounts, bridge_cut, busy, cluster, killed, leafs, partition, texts
+from tests.views.pictures import PANE_WIDTH, check_simple, find_covered_texts, keyed, simple_marks
+from tests.views.topologies import (
+    Story,
+    accounts,
+    bridge_cut,
+    busy,
+    cluster,
+    killed,
+    leafs,
+    long_names,
+    partition,
+    supercluster,
+    texts,
+    traced,
+)
 
 
 @pytest.mark.parametrize("story", [busy, killed, partition, bridge_cut, leafs, accounts])
@@ -39,3 +53,24 @@ def test_servers_that_are_numbered_after_their_cluster_keep_their_names():
     state = Story().server(*names, cluster="nats").mesh(names).leader("nats-1").state
     for scene in (check_simple(topology, state), topology.draw(state)):
         assert set(names) <= set(texts(scene))
+
+
+@pytest.mark.parametrize("width", [340, 540, 900])
+def test_long_names_are_drawn_whole(width):
+    state = replace(long_names().state, width=width, detail=False)
+    drawn = "".join(texts(topology.draw(state)))
+    assert all(name in drawn for name in (*state.nodes, *state.clients)) and "…" not in drawn
+
+
+def test_clusters_that_do_not_fit_side_by_side_are_stacked_and_can_be_cut():
+    state = supercluster(clusters=("EAST", "NORTH", "WEST")).state
+    scene = check_simple(topology, state)
+    marks = keyed(scene)
+    assert scene.width == PANE_WIDTH and all(marks[f"srv/{name}"].actions for name in state.nodes)
+    assert marks["srv/EAST-n1"].y < marks["srv/NORTH-n1"].y < marks["srv/WEST-n1"].y
+    assert marks["gw/EAST>WEST"].actions[0].line == "natslab cut EAST WEST"
+
+
+def test_dots_of_a_traced_message_cross_no_text():
+    scene = check_simple(topology, traced().state)
+    assert len(scene.flights) == 3 and not find_covered_texts(scene)

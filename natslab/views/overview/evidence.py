@@ -79,7 +79,9 @@ def _draw_name_diff(key: str, names: list[str]) -> Element:
     pair, rows = [name[: MAX_NAME_CHARS * 2] for name in names[:2]], []  # comparing takes quadratic time
     for i, (caption, name) in enumerate(zip(("published", "expected"), pair, strict=False)):
         edits = difflib.SequenceMatcher(None, name, pair[i - 1]).get_opcodes()
-        runs = [(name[a:b], "t12 mono ink2" if op == "equal" else "t12 mono w6 under") for op, a, b, *_ in edits]
+        runs = [
+            (name[a:b], "t12 mono ink2" if op == "equal" else "t12 mono w6 under") for op, a, b, *_ in edits
+        ]
         word = boxes.text(f"{key}/{caption}/word", caption, "t12 ink3")
         rows.append(boxes.row((word, 64), (boxes.text(f"{key}/{caption}", runs), None), align="start"))
     return boxes.stack(*rows, gap=2)

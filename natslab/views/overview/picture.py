@@ -102,9 +102,13 @@ def _draw_command(n: int, line: str) -> Element:
             "Sampling subscribes to real traffic. While it runs, a request with no responders ends in "
             "a timeout."
         )
-        return boxes.group(key, face, title=title, actions=[Action(f"{line.lstrip('%')} -f", "Take a sample", reads=True)])
+        return boxes.group(
+            key, face, title=title, actions=[Action(f"{line.lstrip('%')} -f", "Take a sample", reads=True)]
+        )
     action = Action(line.lstrip("%"), "Investigate", reads=True)
-    return boxes.group(key, face, title=f"Investigate: {sanitize_text(line)}", classes="button mono", actions=[action])
+    return boxes.group(
+        key, face, title=f"Investigate: {sanitize_text(line)}", classes="button mono", actions=[action]
+    )
 
 
 def _draw_totals(overview: Overview) -> Element:
@@ -117,7 +121,9 @@ def _draw_totals(overview: Overview) -> Element:
     def draw_tick(at: Frame) -> list[Mark]:
         pen = Pen("rest")
         pen.circle("disc", at.left + 10, at.y, 9, "fill ink")
-        pen.path("tick", translate_path("M-4 0L-1 3L4 -3", at.left + 10, at.y), "edge ground none round", 1.75)
+        pen.path(
+            "tick", translate_path("M-4 0L-1 3L4 -3", at.left + 10, at.y), "edge ground none round", 1.75
+        )
         return pen.marks if is_conclusive else []
 
     text = (
@@ -128,7 +134,10 @@ def _draw_totals(overview: Overview) -> Element:
         else "No problems in"
     )
     counts = (
-        boxes.text(f"rest/{noun}", [(format_int(count), "t20 w6"), (f" {noun[:-1] if count == 1 else noun}", "t12 ink2")])
+        boxes.text(
+            f"rest/{noun}",
+            [(format_int(count), "t20 w6"), (f" {noun[:-1] if count == 1 else noun}", "t12 ink2")],
+        )
         for noun, count in {"servers": len(overview.servers), **overview.counts}.items()
     )
     line = boxes.wrap(boxes.pad(boxes.text("rest/words", text, "t14 w6"), top=4), *counts, gap=18)
@@ -138,8 +147,7 @@ def _draw_totals(overview: Overview) -> Element:
 def _draw_cards(overview: Overview) -> Element:
     """Return cards on what was checked, what the logins see and what polling costs."""
     seen: list[list[Run]] = [
-        [(account, "t12 w6"), (f" {access}", "t12 ink2")]
-        for account, access in overview.logins
+        [(account, "t12 w6"), (f" {access}", "t12 ink2")] for account, access in overview.logins
     ]
     if overview.logins and overview.counts and not overview.all_servers:
         seen.append([("Without the system account, servers may be missing.", "t12 ink3")])
@@ -162,7 +170,14 @@ def _draw_cards(overview: Overview) -> Element:
         if texts
     }
     rows = (
-        boxes.columns(*(_draw_card(f"{key}/{i}", *card, has_bullets=key == "checks") for i, card in enumerate(row.items())), min_width=400, gap=12)
+        boxes.columns(
+            *(
+                _draw_card(f"{key}/{i}", *card, has_bullets=key == "checks")
+                for i, card in enumerate(row.items())
+            ),
+            min_width=400,
+            gap=12,
+        )
         for key, row in (("checks", checks), ("card", cards))
     )
     return boxes.stack(*rows, gap=8)

@@ -34,7 +34,9 @@ def draw_map(overview: Overview, numbers: dict[str, int]) -> Element:
     min_width = 144 if all(text_width(name, "t12 w6") <= 100 for name in drawn) else 220
     for cluster, members in itertools.groupby((n for n in nodes if n.name in drawn), lambda n: n.cluster):
         key = f"cluster/{len(panels)}"
-        servers = (_draw_server(n, numbers.get(n.name, 0), is_exact=overview.all_connections) for n in members)
+        servers = (
+            _draw_server(n, numbers.get(n.name, 0), is_exact=overview.all_connections) for n in members
+        )
         content = boxes.stack(
             boxes.text(f"{key}/name", cluster, "t12 w6"), boxes.columns(*servers, min_width=min_width, gap=4)
         )

@@ -1,7 +1,7 @@
 """The RAFT view: leadership, elections and committed entries of the lab's RAFT groups.
 
-It draws a card for each member of one group, and the real protocol messages on the links between them. The bar
-at the foot of a follower shows the time since its last append. Its election timeout lies somewhere in the pale
+It draws a card for each member of one group, and the real protocol messages on the links between them. The
+bar at the foot of a follower shows the time since its last append. Its election timeout lies somewhere in the
 amber part; the server does not reveal the exact value. The detailed level adds the logs, aligned by index.
 
 For lessons:

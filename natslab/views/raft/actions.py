@@ -4,7 +4,17 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.scene import Action
-from natslab.views.raft.state import META, Group, Lost, Member, Message, State, Wire, leader_of, reachable_peers
+from natslab.views.raft.state import (
+    META,
+    Group,
+    Lost,
+    Member,
+    Message,
+    State,
+    Wire,
+    leader_of,
+    reachable_peers,
+)
 
 
 def describe_server(state: State, group: Group, member: Member, status: str) -> str:
@@ -153,5 +163,3 @@ def format_lost(lost: Lost) -> str:
         if count
     ]
     return parts[0] if len(parts) == 1 else pluralize(lost.total, "message")
-
-

@@ -26,6 +26,7 @@ from natslab.views.raft.state import (
 from natslab.views.raft.summary import format_role, format_vote
 
 MIN_SILENCE = 1.5  # seconds without a heartbeat that are more than the pause between two
+_LONG_SILENCE = 3.0  # seconds from which a card states it; a busy machine reports heartbeats late
 _PADDING, _DOT_GAP = 12.0, 4.0
 
 
@@ -59,8 +60,12 @@ def draw_server(state: State, group: Group, name: str) -> Element:
 def draw_idle_server(state: State, name: str) -> Element:
     """Return the card of a server for which no group is shown."""
     key, status = f"srv/{name}", state.servers[name]
-    content = boxes.stack(boxes.text(f"{key}/name", name, parts.NAME), boxes.text(f"{key}/role", status, parts.REMARK))
-    return boxes.card(key, content, parts.PLAIN if is_up(state, name) else parts.GONE, title=f"{name} is {status}.")
+    content = boxes.stack(
+        boxes.text(f"{key}/name", name, parts.NAME), boxes.text(f"{key}/role", status, parts.REMARK)
+    )
+    return boxes.card(
+        key, content, parts.PLAIN if is_up(state, name) else parts.GONE, title=f"{name} is {status}."
+    )
 
 
 def get_member(group: Group, name: str) -> Member:
@@ -72,7 +77,9 @@ def _name_role(state: State, group: Group, member: Member) -> str:
     """Return a member's role in a word or two, or its server's state if that is not running."""
     if not is_up(state, member.name):
         return state.servers[member.name]
-    return "stale leader" if member.role == "leader" and member.term < group.term else member.role or "joining"
+    return (
+        "stale leader" if member.role == "leader" and member.term < group.term else member.role or "joining"
+    )
 
 
 def draw_outline(
@@ -147,12 +154,18 @@ def _draw_messages(state: State, group: Group, name: str) -> Element:
 
     content = boxes.stack(boxes.pad(measure, top=3), boxes.text(f"{key}/count", caption, parts.REMARK), gap=2)
     counts = {"stored": stored.messages if stored else None, "uncommitted": uncommitted}
-    return boxes.group(key, content, title=f"{name}: {caption}.", state=counts, opacity=1 if is_running else 0.7)
+    return boxes.group(
+        key, content, title=f"{name}: {caption}.", state=counts, opacity=1 if is_running else 0.7
+    )
 
 
 def _has_timer(state: State, member: Member) -> bool:
     """Return whether a member is a running follower whose last append was seen."""
-    return member.last_append_at >= 0 and member.role not in ("leader", "candidate") and is_up(state, member.name)
+    return (
+        member.last_append_at >= 0
+        and member.role not in ("leader", "candidate")
+        and is_up(state, member.name)
+    )
 
 
 def _draw_activity(state: State, group: Group, member: Member) -> Element:
@@ -168,7 +181,9 @@ def _draw_activity(state: State, group: Group, member: Member) -> Element:
         text, classes = "election timer" * _has_timer(state, member), "t12 ink3"
         if won and len(won.granted()) >= group.quorum:  # otherwise, some of its votes were not seen
             text = f"won {pluralize(len(won.granted()), 'vote')}"
-    return boxes.text(f"srv/{member.name}/activity", text, classes) if text else boxes.figure(17, lambda at: ())
+    return (
+        boxes.text(f"srv/{member.name}/activity", text, classes) if text else boxes.figure(17, lambda at: ())
+    )
 
 
 def _describe_follower(state: State, group: Group, member: Member) -> str:
@@ -177,7 +192,7 @@ def _describe_follower(state: State, group: Group, member: Member) -> str:
     answer = election.answers.get(member.name) if election else None
     if answer and answer.ok is not None:
         return format_vote(answer.ok, answer.requested_at)
-    return f"no heartbeat: {silence:.1f} s" if _has_timer(state, member) and silence >= MIN_SILENCE else ""
+    return f"no heartbeat: {silence:.1f} s" if _has_timer(state, member) and silence >= _LONG_SILENCE else ""
 
 
 def draw_votes(state: State, group: Group, name: str) -> Element | None:
@@ -208,7 +223,9 @@ def _draw_vote(key: str, election: Election, name: str, has_arrived: bool) -> El
         if answer and answer.ok is False:
             pen.path("no", f"M{px(at.x - 4.5)} {px(at.y)}H{px(at.x + 4.5)}", "edge ink none", 1.5)
         elif answer and not has_arrived and (answer.ok or answer.requested_at >= 0):
-            pen.path("half", f"M{px(at.x)} {px(at.y - 4.5)}A4.5 4.5 0 0 0 {px(at.x)} {px(at.y + 4.5)}Z", "fill ink")
+            pen.path(
+                "half", f"M{px(at.x)} {px(at.y - 4.5)}A4.5 4.5 0 0 0 {px(at.x)} {px(at.y + 4.5)}Z", "fill ink"
+            )
         return pen.marks
 
     status = format_vote(answer.ok, answer.requested_at) if answer else format_vote(None, -1.0)
@@ -226,7 +243,9 @@ def draw_timer(state: State, member: Member, card: Frame, inset: float = _PADDIN
     left, right, y = card.left + inset, card.right - inset, px(card.bottom - 8.5)
     line, earliest = f"M{px(left)} {y}H{px(right)}", left + (right - left) * TIMEOUT_MIN / TIMEOUT_MAX
     key, began = f"timer/{member.name}", round(member.last_append_at, 3)
-    title = f"{member.name} starts an election after {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s without a heartbeat."
+    title = (
+        f"{member.name} starts an election after {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s without a heartbeat."
+    )
     return [
         path(f"{key}/track", line, "edge hair", 4),
         path(f"{key}/band", f"M{px(earliest)} {y}H{px(right)}", "edge retry", 4, opacity=0.4, title=title),

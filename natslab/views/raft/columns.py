@@ -111,5 +111,3 @@ def visible_uncommitted(state: State, group: Group) -> list[Entry]:
     lanes = build_lanes(state, group, choose_columns(state, group))
     drawn = {(e.index, e.term) for _, lane in lanes for e in lane}
     return [e for e in analysis.uncommitted_entries(group) if (e.index, e.term) in drawn]
-
-

@@ -1,4 +1,4 @@
-"""The filmstrip of an election: small frames of the servers and their logs (healthy, silence, votes, after)."""
+"""The filmstrip of an election: small frames of servers and logs (healthy, silence, votes, after)."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def moments(state: State) -> Film:
     return Film(
         headline,
         timed,
-        f"{'The meta group' if group.type == 'meta' else group.title}: squares are log entries, and a bar is an election timer.",
+        f"{group.title}: squares are log entries, and a bar is an election timer.",
         SOURCE_LABELS.get(group.by, SOURCES),
         steps,
         analysis.group_key(group),
@@ -148,7 +148,9 @@ def frame(state: State) -> Frame:
         return Frame([], 0.0, "", {})
     columns, sheet = choose_columns(state, group), Sheet()
     members = [cards.get_member(group, name) for name in group.peers]
-    block = ring.arrange([_draw_card(state, group, member, columns) for member in members], rise=40)(FRAME_WIDTH)
+    block = ring.arrange([_draw_card(state, group, member, columns) for member in members], rise=40)(
+        FRAME_WIDTH
+    )
     block.paint(sheet, 0, 0, block.height)
     curves, change = ring.trace_links(group.peers, sheet.frames), find_change(state, group)
     featured = links.list_featured(group, change)

@@ -27,7 +27,11 @@ Curves = Mapping[tuple[str, str], Curve]
 
 def list_featured(group: Group, change: Change) -> dict[str, Message]:
     """Return the newest delivered message on each link that is part of what the headline describes."""
-    return {link_key(m.a, m.b): m for m in _list_between_peers(group) if m.arrives_at >= 0 and _belongs_to(m, change)}
+    return {
+        link_key(m.a, m.b): m
+        for m in _list_between_peers(group)
+        if m.arrives_at >= 0 and _belongs_to(m, change)
+    }
 
 
 def _list_between_peers(group: Group) -> list[Message]:
@@ -69,7 +73,9 @@ def draw_links(
         ink = "ink2" if sender else "ink3" if len(group.peers) <= MAX_TRIANGLE else "line"
         if wire and wire.state != "open":
             ink = "dead" if wire.state in _BLOCKED else "retry"
-        pen.path("0", curves[a, b].d, f"edge {ink} none", 2 if sender else 1.25, dash="" if is_open else "3 5")
+        pen.path(
+            "0", curves[a, b].d, f"edge {ink} none", 2 if sender else 1.25, dash="" if is_open else "3 5"
+        )
         if sender:
             curve = curves[(a, b) if sender == a else (b, a)]
             last_leg = "M{} {}L{} {}".format(*map(px, (*curve.until(0.95).end, *curve.end)))
@@ -85,7 +91,9 @@ def draw_links(
             )
         )
         if has_labels and len(group.peers) <= MAX_TRIANGLE:
-            label = _draw_label(f"label/{link_key(a, b)}", group, wire, message if is_open else None, bool(sender))
+            label = _draw_label(
+                f"label/{link_key(a, b)}", group, wire, message if is_open else None, bool(sender)
+            )
             labels += _place_label(label, curves[a, b])
     return [*idle, *used, *labels]
 
@@ -101,7 +109,9 @@ def _draw_fault(pen: Pen, wire: Wire, curve: Curve) -> None:
     x, y = curve.until(0.5).end
     pause = "".join(f"M{px(x + dx)} {px(y - 3)}V{px(y + 3)}" for dx in (-2, 2))
     pen.circle("fault", x, y, 7.5, "fill dead")
-    pen.path("fault/sign", cross(x, y, 2.75) if wire.state == "cut" else pause, "edge ground none round", 1.75)
+    pen.path(
+        "fault/sign", cross(x, y, 2.75) if wire.state == "cut" else pause, "edge ground none round", 1.75
+    )
 
 
 def _draw_label(key: str, group: Group, wire: Wire | None, message: Message | None, is_used: bool) -> Element:
@@ -145,7 +155,7 @@ def draw_fault_counts(state: State, group: Group) -> Element | None:
 
 
 def draw_flights(state: State, group: Group, curves: Curves, change: Change) -> list[Flight]:
-    """Return dots for the messages that the headline describes, and in a live view for the newest requests."""
+    """Return dots for the messages that the headline describes, and if live for the newest requests."""
     moving, messages = list(list_featured(group, change).values()), _list_between_peers(group)
     if state.mode == "live":
         # A heartbeat follows each commit at once, and must not replace the message's dot.

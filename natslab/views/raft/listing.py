@@ -15,6 +15,7 @@ from natslab.views.raft.state import Group, Line, State, is_up, leader_of
 
 MAX_EVENTS = 8
 MIN_DURATION = 0.1  # seconds; an event that lasts this long shows a time range
+_MAX_ROW_HEIGHT = 36  # pixels, for two lines
 _MIN_FULL_WIDTH = 460  # pixels that a list of groups needs for all its columns
 
 
@@ -52,9 +53,12 @@ def draw_groups(state: State, groups: list[Group], limit: int) -> Element:
         widths |= {"term": 46, "committed": 72} if available >= _MIN_FULL_WIDTH else {}
         widths["replicas"] = replicas
         head = (
-            (boxes.text(f"list/{name}", name, parts.COUNT, _align(name)), width) for name, width in widths.items()
+            (boxes.text(f"list/{name}", name, parts.COUNT, _align(name)), width)
+            for name, width in widths.items()
         )
-        total = pluralize(len(groups), "group") + f", of which {len(groups) - limit} are not shown" * (len(groups) > limit)
+        total = pluralize(len(groups), "group") + f", of which {len(groups) - limit} are not shown" * (
+            len(groups) > limit
+        )
         total *= len(groups) > limit or limit == analysis.MAX_ROWS  # a few rows need no count
         return boxes.stack(
             boxes.pad(boxes.row(*head, gap=12), left=8, right=8),
@@ -74,7 +78,9 @@ def _align(column: str) -> Align:
 def _draw_group(state: State, group: Group, widths: dict[str, float | None]) -> Element:
     """Return a group's row with these columns, and below it why it cannot commit, or its slowest member."""
     key, leader = analysis.group_key(group), leader_of(state, group)
-    slowest, lag = max(analysis.follower_lags(state, group).items(), key=lambda each: each[1], default=("", 0))
+    slowest, lag = max(
+        analysis.follower_lags(state, group).items(), key=lambda each: each[1], default=("", 0)
+    )
     problem = analysis.commit_blocker(state, group) or f"{slowest} is {format_int(lag)} behind" * bool(lag)
 
     def draw_replicas(at: Frame) -> list[Mark]:
@@ -94,10 +100,20 @@ def _draw_group(state: State, group: Group, widths: dict[str, float | None]) -> 
         "committed": boxes.text(f"{key}/commit", format_int(group.commit), "t12 num", "end"),
         "replicas": boxes.figure(17, draw_replicas),
     }
-    line = boxes.row(*((cells[name], width) for name, width in widths.items()), gap=12)
-    content = boxes.stack(line, boxes.text(f"{key}/lag", problem, parts.REMARK), gap=0)
+
+    def measure(available: float) -> Block:
+        line = boxes.row(*((cells[name], width) for name, width in widths.items()), gap=12)
+        if line(available).height <= _MAX_ROW_HEIGHT:
+            return line(available)
+        # A long name gets the whole width, above the other columns.
+        rest = boxes.row(*((cells[name] if width else None, width) for name, width in widths.items()), gap=12)
+        return boxes.stack(cells["group"], rest, gap=0)(available)
+
+    content = boxes.stack(measure, boxes.text(f"{key}/lag", problem, parts.REMARK), gap=0)
     leadership = f"{leader.name} is the leader in term {leader.term}" if leader else "It has no leader"
-    filters = ["meta"] if group.type == "meta" else [short_name(n) for n in (group.stream, group.consumer) if n]
+    filters = (
+        ["meta"] if group.type == "meta" else [short_name(n) for n in (group.stream, group.consumer) if n]
+    )
     return boxes.group(
         key,
         boxes.panel(f"{key}/ground", content, parts.PLAIN, padding=(8, 3), radius=6),

@@ -49,7 +49,9 @@ def draw_logs(state: State, group: Group) -> Element:
     """Return the section with the indexes, the publishes, and each member's log."""
     columns = choose_columns(state, group)
     if not columns:
-        return parts.section("logs", "Logs", boxes.text("log/none", "No entry has been observed yet.", parts.REMARK))
+        return parts.section(
+            "logs", "Logs", boxes.text("log/none", "No entry has been observed yet.", parts.REMARK)
+        )
     name_width = max(52, *(text_width(name, "t13 w6") for name in group.peers))
 
     def draw_row(key: str, name: Element, height: float, draw: _DrawColumn, remark: str = "") -> Element:
@@ -94,7 +96,9 @@ def draw_logs(state: State, group: Group) -> Element:
     lanes = (draw_lane(i, *lane) for i, lane in enumerate(build_lanes(state, group, columns)))
     logs = (draw_log(get_member(group, name)) for name in group.peers)
     remark = "A box is an entry, with its term in it."
-    return parts.section("logs", "Logs", indexes, *lanes, *logs, *_draw_failures(state, group), remark=remark, gap=3)
+    return parts.section(
+        "logs", "Logs", indexes, *lanes, *logs, *_draw_failures(state, group), remark=remark, gap=3
+    )
 
 
 def _choose_numbered(columns: list[Column]) -> set[Column]:
@@ -149,7 +153,7 @@ def _draw_entry(state: State, group: Group, entry: Entry, x: float, y: float) ->
 
 
 def _draw_failures(state: State, group: Group) -> Iterator[Element]:
-    """Yield a line for the publishes since the last commit that were refused, or timed out without an entry."""
+    """Yield lines for the publishes since the last commit that were refused or timed out with no entry."""
     last = max((e.t for e in group.entries.values() if e.messages and e.done >= 0), default=-1.0)
     asks = [a for a in state.asks.values() if a.group == group.name and a.t > last and not a.index]
     for kind in ("refused", "timeout"):
@@ -171,7 +175,9 @@ def _describe_log(state: State, group: Group, member: Member) -> str:
     return f"commit {format_int(member.commit)}{behind}" if member.log.last or member.commit else ""
 
 
-def _draw_cell(state: State, group: Group, member: Member, column: Column, x: float, y: float) -> Iterator[Mark]:
+def _draw_cell(
+    state: State, group: Group, member: Member, column: Column, x: float, y: float
+) -> Iterator[Mark]:
     """Yield a member's entry with its term, and a triangle if it is the last one acked to the leader."""
     index, name, leader = column.a, member.name, leader_of(state, group)
     if index != column.b:

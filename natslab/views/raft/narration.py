@@ -159,7 +159,8 @@ def narrate(state: State, group: Group, change: Change) -> Summary:
         waiting = _find_waiting(state, group)
         seconds = state.now - max(group.members[name].last_append_at for name in waiting)
         return (
-            f"No heartbeat from {group.leader} has reached {_name_followers(waiting)} for {seconds:.1f} s so far.",
+            f"No heartbeat from {group.leader} has reached {_name_followers(waiting)} "
+            f"for {seconds:.1f} s so far.",
             f"A follower cannot tell a dead leader from a slow one, so it waits {TIMEOUT_MIN:g} to "
             f"{TIMEOUT_MAX:g} s before it starts an election.",
         )
@@ -206,7 +207,8 @@ def _narrate_election(state: State, group: Group, line: Line, election: Election
             else ""
         )
         return (
-            f"{_name_followers(voters, is_first=True)} {inflect(voters, 'votes', 'vote')} for {name}{majority}.",
+            f"{_name_followers(voters, is_first=True)} {inflect(voters, 'votes', 'vote')} "
+            f"for {name}{majority}.",
             "A server votes only for a candidate that is not behind it.",
         )
     if line.what == "refuse":

@@ -95,7 +95,9 @@ def _draw_quorum(state: State, group: Group) -> Element | None:
     leader, verdicts = leader_of(state, group), []
     for side in analysis.find_partitions(state, group)[:2] or [analysis.Side("", [], [], False)]:
         ability = "can commit" if leader and leader.name in side.names else "can elect a leader"
-        verdicts.append(f"{len(side.names)} of {len(group.peers)}: {ability if side.has_quorum else 'no quorum'}")
+        verdicts.append(
+            f"{len(side.names)} of {len(group.peers)}: {ability if side.has_quorum else 'no quorum'}"
+        )
     is_lost = verdicts[0].endswith("no quorum")
     chip = parts.chip("quorum", verdicts[0], *(("fill dead", "t12 w6 on dead") if is_lost else ()))
     title = f"{'; '.join(verdicts)}. A quorum is {group.quorum} servers that can reach each other."
@@ -104,7 +106,9 @@ def _draw_quorum(state: State, group: Group) -> Element | None:
 
 def _draw_sections(state: State, group: Group) -> list[Element]:
     """Return what More detail adds: the logs, the events and the other groups."""
-    sections = [boxes.columns(draw_logs(state, group), listing.draw_events(group), min_width=410, gap=12, line_gap=0)]
+    sections = [
+        boxes.columns(draw_logs(state, group), listing.draw_events(group), min_width=410, gap=12, line_gap=0)
+    ]
     if others := analysis.other_groups(state, group):
         rows = listing.draw_groups(state, others, analysis.MAX_ROWS_BELOW)
         sections.append(parts.section("also", "Other groups", rows))
@@ -136,6 +140,8 @@ def find_burst(group: Group) -> Burst | None:
                 + ("" if group.type == "meta" else f" for {name}"),
                 first=election.n - 1,
                 last=last,
-                auto=bool(election.settled) and bool(election.before) and election.silence >= cards.MIN_SILENCE,
+                auto=bool(election.settled)
+                and bool(election.before)
+                and election.silence >= cards.MIN_SILENCE,
             )
     return None

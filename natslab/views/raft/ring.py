@@ -49,7 +49,7 @@ def _blend(p: Point, q: Point, share: float) -> Point:
 
 
 def arrange(cards: Sequence[Element], rise: float = 76) -> Element:
-    """Return the cards in two columns, with an odd one on top. In a triangle, that is `rise` pixels higher."""
+    """Return the cards in two columns, with an odd one on top. In a triangle, the gap is `rise` pixels."""
     top, rest = cards[: len(cards) % 2], cards[len(cards) % 2 :]
 
     def measure(available: float) -> Block:
@@ -64,7 +64,7 @@ def arrange(cards: Sequence[Element], rise: float = 76) -> Element:
 
 
 def trace_links(peers: Sequence[str], frames: Mapping[str, Frame]) -> dict[tuple[str, str], Curve]:
-    """Return the curve from each server to each other, given the frames of their arranged `srv/NAME` cards."""
+    """Return the curve from each server to each other, given the frames of their `srv/NAME` cards."""
     top, rest = peers[: len(peers) % 2], peers[len(peers) % 2 :]
     if not rest:
         return {}

@@ -26,7 +26,11 @@ def choose_style(topo: Seen, node: Node) -> str:
     """
     members, room = topo.clients(node.name), topo.plan.room(node.name)
     longest = max((text_width(short_name(client.label), "t12") for client in members), default=0)
-    if len(topo.nodes) == 1 and len(members) <= MAX_FAN and (longest + 8) * len(members) <= topo.plan.width - 60:
+    if (
+        len(topo.nodes) == 1
+        and len(members) <= MAX_FAN
+        and (longest + 8) * len(members) <= topo.plan.width - 60
+    ):
         return "fan"
     if len(members) > LINES * int(room // LANE):
         return "dots"
@@ -39,11 +43,16 @@ def trace_stems(topo: Seen, box: Box, node: Node) -> dict[str, Curve]:
     baseline = _find_baseline(box)
     top = y - topo.plan.radius(node.name) - (6 if topo.leads(box.group) == node.name else 0)
     if not members or choose_style(topo, node) != "fan":
-        return dict.fromkeys((client.label for client in members), Curve.straight((x, baseline + 9), (x, top)))
+        return dict.fromkeys(
+            (client.label for client in members), Curve.straight((x, baseline + 9), (x, top))
+        )
     longest = max(text_width(short_name(client.label), "t12") for client in members)
     pitch = min(max(132.0, longest + 12), (topo.plan.width - 60) / len(members))
     starts = {c.label: round(x + (i - (len(members) - 1) / 2) * pitch, 2) for i, c in enumerate(members)}
-    return {name: Curve((at, baseline), (at, baseline + 34), (x, top - 44), (x, top)) for name, at in starts.items()}
+    return {
+        name: Curve((at, baseline), (at, baseline + 34), (x, top - 44), (x, top))
+        for name, at in starts.items()
+    }
 
 
 def _find_baseline(box: Box) -> float:
@@ -59,10 +68,16 @@ def draw_clients(topo: Seen, box: Box, node: Node) -> list[Mark]:
     style, stems, baseline = choose_style(topo, node), trace_stems(topo, box, node), _find_baseline(box)
     if style == "fan":
         return [
-            *(path(f"stem/{c.label}", stems[c.label].path(), "edge line none" + " dash" * bool(c.lost)) for c in members),
+            *(
+                path(f"stem/{c.label}", stems[c.label].path(), "edge line none" + " dash" * bool(c.lost))
+                for c in members
+            ),
             *(_draw_client(c, *stems[c.label].ends[0], short_name(c.label), above=True) for c in members),
         ]
-    x, stem = topo.plan.places[node.name][0], path(f"stem/{node.name}", stems[members[0].label].path(), "edge line")
+    x, stem = (
+        topo.plan.places[node.name][0],
+        path(f"stem/{node.name}", stems[members[0].label].path(), "edge line"),
+    )
     if style == "names":
         return [stem, *_draw_names(members, x, baseline)]
     return [stem, *_draw_dots(node.name, style == "roster", members, x, baseline, topo.plan.room(node.name))]
@@ -99,7 +114,9 @@ def _draw_dots(
     left = x - (label_width + (per_row - 1) * DOT_PITCH) / 2
     prefix = "dot" if has_roster else "client"
     marks: list[Mark] = [
-        _draw_client(c, left + DOT_PITCH * (i % per_row), baseline - 4 - DOT_PITCH * (i // per_row), prefix=prefix)
+        _draw_client(
+            c, left + DOT_PITCH * (i % per_row), baseline - 4 - DOT_PITCH * (i // per_row), prefix=prefix
+        )
         for i, c in enumerate(shown)
     ]
     names = ", ".join(short_name(c.label) for c in members[:8]) + (", …" if len(members) > 8 else "")
@@ -108,7 +125,9 @@ def _draw_dots(
     return [*marks, pen.group(f"{pluralize(len(members), 'client')} on {sanitize_text(server_)}: {names}.")]
 
 
-def _draw_client(client: Client, x: float, y: float, text: str = "", *, above: bool = False, prefix: str = "client") -> Mark:
+def _draw_client(
+    client: Client, x: float, y: float, text: str = "", *, above: bool = False, prefix: str = "client"
+) -> Mark:
     """Return a client's dot, hollow if it is disconnected, with `text` beside or above it."""
     pen = Pen(f"{prefix}/{client.label}")
     pen.add(_draw_dot(pen.key, client, 0, 0))

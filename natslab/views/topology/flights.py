@@ -27,8 +27,14 @@ def draw_flights(topo: Seen, ways: Ways) -> list[Flight]:
     paths = {ends: _find_path(topo, ways, *ends) for ends in {(step.a, step.b) for step in recent}}
     flights = []
     for step in recent:
-        if (d := paths[step.a, step.b]) and "down" not in (state.servers.get(step.a), state.servers.get(step.b)):
-            (x, y), (a, b) = path_points(d)[-1], (short_name(end.removeprefix("client/")) for end in (step.a, step.b))
+        if (d := paths[step.a, step.b]) and "down" not in (
+            state.servers.get(step.a),
+            state.servers.get(step.b),
+        ):
+            (x, y), (a, b) = (
+                path_points(d)[-1],
+                (short_name(end.removeprefix("client/")) for end in (step.a, step.b)),
+            )
             flights.append(
                 Flight(
                     key=f"fly/{step.id}/{step.n}",
@@ -60,6 +66,8 @@ def _find_path(topo: Seen, ways: Ways, a: str, b: str) -> str:
         return points_path(ways.get((a, b), []))
     if box_a is not box_b and box_a.side == box_b.side == "core":
         order = [box for box in plan.boxes if box.side == "core"]
-        return trace_gateway(box_a, box_b, is_adjacent=abs(order.index(box_a) - order.index(box_b)) == 1).path()
+        return trace_gateway(
+            box_a, box_b, is_adjacent=abs(order.index(box_a) - order.index(box_b)) == 1
+        ).path()
     curve = link_curve(plan, Wire(a=a, b=b)) if a != b else None
     return curve.path() if curve else ""

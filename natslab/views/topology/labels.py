@@ -33,10 +33,12 @@ def local_name(group: Group, name: str) -> str:
 
 
 def tag_servers(box: Box, radius: float) -> dict[str, str]:
-    """Return the text for the circle of each of a panel's servers: its name if all fit, or else a short tag."""
+    """Return the text for the circle of each of a panel's servers: its name if all fit, else a short tag."""
     names = {node.name: local_name(box.group, node.name) for node in box.nodes}
     endings = {name: re.split(r"[-_. ]", text)[-1] for name, text in names.items()}
-    initials = {name: text[:1].upper() + text[len(text.rstrip("0123456789")) :] for name, text in names.items()}
+    initials = {
+        name: text[:1].upper() + text[len(text.rstrip("0123456789")) :] for name, text in names.items()
+    }
     for tags in (names, endings, initials) if box.group.cluster else (names, initials):
         fits = all(tag and text_width(tag, "t12") <= 2 * radius - 4 for tag in tags.values())
         if fits and len(set(tags.values())) == len(tags):

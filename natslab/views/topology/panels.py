@@ -31,8 +31,10 @@ def describe_panel(topo: Seen, box: Box) -> str:
 
 
 def draw_caption(topo: Seen, box: Box) -> Element:
-    """Return a panel's title, as many notes as fit on two lines, and the names that its circles abbreviate."""
+    """Return a panel's title, the notes that fit on two lines, and the names that its circles abbreviate."""
     key, (title, suffix), notes = f"group/{box.group.name}", panel_title(box.group), _list_notes(topo, box)
+    if topo.plan.is_stacked:  # the line to its hub has a text of its own
+        notes = [note for note in notes if not note.startswith("connects to ")]
     tags = tag_servers(box, topo.plan.radius(box.nodes[0].name))
     abbreviated = {name: tag for name, tag in tags.items() if tag != local_name(box.group, name)}
     if not box.group.cluster and abbreviated and not suffix:
@@ -46,9 +48,13 @@ def draw_caption(topo: Seen, box: Box) -> Element:
 
     def measure(available: float) -> Block:
         runs = [(title, "t14 w6"), (f" {suffix}" * bool(suffix), "t12 ink3")]
-        is_tight = text_width(title, "t14 w6") <= available < runs_width(runs)  # the suffix is not worth a line
+        is_tight = (
+            text_width(title, "t14 w6") <= available < runs_width(runs)
+        )  # the suffix is not worth a line
         heading = boxes.text(f"{key}/name", runs[:1] if is_tight else runs)
-        texts = [boxes.text(f"{key}/note", ", ".join(notes[:n]), "t12 ink2") for n in range(len(notes), 0, -1)]
+        texts = [
+            boxes.text(f"{key}/note", ", ".join(notes[:n]), "t12 ink2") for n in range(len(notes), 0, -1)
+        ]
         note = next((text for text in texts if text(available).height <= 2 * NOTE or text is texts[-1]), None)
         return boxes.stack(heading, note, roster, gap=0)(available)
 
@@ -70,7 +76,7 @@ def draw_panel(topo: Seen, box: Box) -> Mark:
 
 
 def list_clients(topo: Seen, node: Node, place: str) -> Element | None:
-    """Return a server's first clients by name after "on `place`:", unless that is ""; None without clients."""
+    """Return a server's first clients after "on `place`:", unless that is ""; None without clients."""
     members, key = topo.clients(node.name), f"roster/{node.name}"
     if not members or node.state == "removed":
         return None

@@ -61,9 +61,15 @@ def draw(state: State) -> Scene:
     )
     sheet = boxes.lay_out(below, scene.width, plan.bottom + 12)
     scene.marks += sheet.marks
-    scene.height, scene.flights, scene.controls = sheet.bottom + 10, draw_flights(topo, ways), _build_controls(topo)
+    scene.height, scene.flights, scene.controls = (
+        sheet.bottom + 10,
+        draw_flights(topo, ways),
+        _build_controls(topo),
+    )
     if state.detail:
-        scene.legend = _build_legend(topo) + [Legend("flight fill", "circle", "recent message")] * bool(scene.flights)
+        scene.legend = _build_legend(topo) + [Legend("flight fill", "circle", "recent message")] * bool(
+            scene.flights
+        )
     return scene
 
 
@@ -97,13 +103,21 @@ def _list_long_names(topo: Seen) -> list[Element | None]:
         return []
     nodes = [node for box in topo.plan.boxes for node in box.nodes if choose_style(topo, node) == "roster"]
     wires = [wire for wire in single_links(topo) if has_long_subjects(topo, wire)]
-    return [*(list_clients(topo, n, n.name) for n in nodes), *(list_subjects(w, has_ends=True) for w in wires)]
+    return [
+        *(list_clients(topo, n, n.name) for n in nodes),
+        *(list_subjects(w, has_ends=True) for w in wires),
+    ]
 
 
 def _draw_captions(topo: Seen, scene: Scene) -> Element:
     """Return the lines under the panels: what is left out, what the symbols mean, and totals or a hint."""
-    state, rest = topo.state, [boxes.text(f"foot/rest/{g.name}/name", g.name, "t12 ink2") for g in topo.plan.rest]
-    omitted = boxes.wrap(boxes.text("foot/rest", "Not shown:" * bool(rest), "t12 ink3"), *rest, gap=12, line_gap=0)
+    state, rest = (
+        topo.state,
+        [boxes.text(f"foot/rest/{g.name}/name", g.name, "t12 ink2") for g in topo.plan.rest],
+    )
+    omitted = boxes.wrap(
+        boxes.text("foot/rest", "Not shown:" * bool(rest), "t12 ink3"), *rest, gap=12, line_gap=0
+    )
     if state.detail:
         keys = [mark.key for mark in walk(scene.marks)]
         lines = {
@@ -117,14 +131,20 @@ def _draw_captions(topo: Seen, scene: Scene) -> Element:
         targets = "a server or a link" if any(wire.is_managed for wire in topo.wires) else "a server"
         lines = {
             "leader": any(map(topo.leads, topo.groups)) and "L marks JetStream's meta leader.",
-            "clients": topo.count > 0 and "Dots are clients" + ("; a hollow one is reconnecting." if lost else "."),
+            "clients": topo.count > 0
+            and "Dots are clients" + ("; a hollow one is reconnecting." if lost else "."),
             "hint": state.mode == "live" and not state.is_attached and f"Click {targets} to cause a fault.",
         }
     totals = boxes.text("total/text", f"{format_totals(topo)}; {pluralize(topo.count, 'client')}", "t12 ink3")
     return boxes.stack(
         omitted,
-        boxes.group("total/", totals, title=_explain_clients(topo)) if state.detail and not topo.plan.labels else None,
-        *(boxes.text(f"foot/{key}", text or "", "t12 ink3" if state.detail else "t12 ink2") for key, text in lines.items()),
+        boxes.group("total/", totals, title=_explain_clients(topo))
+        if state.detail and not topo.plan.labels
+        else None,
+        *(
+            boxes.text(f"foot/{key}", text or "", "t12 ink3" if state.detail else "t12 ink2")
+            for key, text in lines.items()
+        ),
         gap=1,
     )
 

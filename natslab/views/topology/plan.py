@@ -154,7 +154,9 @@ def plan_topology(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
             labels = state.detail and not narrow and fits(PITCH[1], available + LABELS - LEFT)
             room = available + (LABELS - LEFT) * labels
             pitch = next(p for p in range(int(PITCH[2]), 0, -1) if fits(p, room))
-            plan = Plan(boxes, {}, _radius(pitch), float(pitch), labels, rest, state.width, False, supercluster)
+            plan = Plan(
+                boxes, {}, _radius(pitch), float(pitch), labels, rest, state.width, False, supercluster
+            )
             _place_columns(plan, wires)
             if not any(map(_has_long_names, boxes)):
                 return plan
@@ -177,7 +179,9 @@ def _stack(boxes: list[Box], rest: list[Group], width: int) -> Plan:
     """Return the layout in which each panel takes the whole width, apart from a gutter for the links."""
     x = LABELS + GUTTER * (len(boxes) > 1)
     inner, gaps = width - LABELS - x, max(1, *(len(box.nodes) - 1 for box in boxes))
-    pitch = min(PITCH[2], (inner - 2 * R - 8) // gaps, max(PITCH[0], (inner - 2 * _padding(PITCH[2])) // gaps))
+    pitch = min(
+        PITCH[2], (inner - 2 * R - 8) // gaps, max(PITCH[0], (inner - 2 * _padding(PITCH[2])) // gaps)
+    )
     plan = Plan(boxes, {}, min(_radius(pitch), pitch / 2 - 3), pitch, False, rest, width, is_stacked=True)
     for box in boxes:
         box.x, box.w, box.row, box.slim = x, inner, 0, False
@@ -275,7 +279,7 @@ def _place_columns(plan: Plan, wires: list[Wire]) -> None:
 
 
 def place_rows(plan: Plan, measure_caption: Callable[[Box], float]) -> None:
-    """Set the y of panels that are side by side, and of their servers, given the heights of their captions."""
+    """Set the y of panels that are side by side, and of their servers, given their captions' heights."""
     extra = 16.0 if any(b.group.leaf for b in plan.boxes) else 0.0  # a line for a leafnode's stored messages
     for row in range(1 + max(b.row for b in plan.boxes)):
         boxes = [box for box in plan.boxes if box.row == row]

@@ -15,7 +15,9 @@ MAX_PLANES, MAX_IMPORTS = 6, 2  # accounts that get more than their name, and th
 def draw_planes(topo: Seen) -> Element | None:
     """Return a section with a plane for each account; None with fewer than two accounts."""
     names = account_names(topo.state)
-    planes = boxes.columns(*(_draw_plane(topo, name) for name in names[:MAX_PLANES]), min_width=380, line_gap=6)
+    planes = boxes.columns(
+        *(_draw_plane(topo, name) for name in names[:MAX_PLANES]), min_width=380, line_gap=6
+    )
     rest = boxes.wrap(*(boxes.text(f"acct/{name}", name, "t12 ink3") for name in names[MAX_PLANES:]), gap=14)
     return parts.section("accounts", "Accounts", planes, rest) if names else None
 
@@ -23,7 +25,9 @@ def draw_planes(topo: Seen) -> Element | None:
 def _draw_plane(topo: Seen, name: str) -> Element:
     """Return an account's name, how many clients it has in each panel, and its first imports."""
     key, account = f"acct/{name}", topo.state.accounts.get(name)
-    counts = {g.name: sum(c.account == name for n in g.nodes for c in topo.clients(n.name)) for g in topo.groups}
+    counts = {
+        g.name: sum(c.account == name for n in g.nodes for c in topo.clients(n.name)) for g in topo.groups
+    }
     total, imports = sum(counts.values()), account.imports if account else []
     places = (
         boxes.text(f"{key}/on/{group}/count", f"{format_int(count)} on {group}", parts.REMARK)
@@ -33,7 +37,11 @@ def _draw_plane(topo: Seen, name: str) -> Element:
     lines = (
         boxes.text(
             f"import/{name}/{i}/text",
-            [(f"imports the {kind} ", parts.REMARK), (remote, parts.SUBJECT), (f" from {exporter}", parts.REMARK)]
+            [
+                (f"imports the {kind} ", parts.REMARK),
+                (remote, parts.SUBJECT),
+                (f" from {exporter}", parts.REMARK),
+            ]
             + [(" as ", parts.REMARK), (local, parts.SUBJECT)] * (local != remote),
         )
         for i, (kind, exporter, remote, local) in enumerate(imports[:MAX_IMPORTS])

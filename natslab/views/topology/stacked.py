@@ -21,7 +21,13 @@ from natslab.views.topology.plan import AXIS, GUTTER, LABELS, PADDING, Box, R, p
 from natslab.views.topology.sides import partitions_of
 from natslab.views.topology.state import Wire
 from natslab.views.topology.summary import blocked_state
-from natslab.views.topology.visible import Seen, count_stored_since, gateway_bundles, single_links, total_rates
+from natslab.views.topology.visible import (
+    Seen,
+    count_stored_since,
+    gateway_bundles,
+    single_links,
+    total_rates,
+)
 from natslab.views.topology.walls import format_age
 from natslab.views.topology.wires import describe_link, draw_cross, list_subjects, stroke_width
 
@@ -110,7 +116,7 @@ def _measure_rise(topo: Seen, box: Box) -> float:
 
 
 def _draw_panel(topo: Seen, box: Box, bridges: list[_Bridge]) -> Element:
-    """Return a panel with the texts of the links that end at it, its caption, its clients, and room for servers."""
+    """Return a panel with the texts of its incoming links, its caption and clients, and room for servers."""
     count, radius = len(box.nodes), topo.plan.radius(box.nodes[0].name)
     has_word = any(node.state != "up" or node.version != topo.nodes[0].version for node in topo.nodes)
     drop = max(radius + (24 if has_word or count > 1 else 4), sag_depth(count, count - 1) + 22)

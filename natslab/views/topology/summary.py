@@ -159,14 +159,15 @@ def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator
     inside = [w for w in topo.wires if w.blocked and w.a in group.names and w.b in group.names]
     covered.update(w.key for w in inside)
     small, large = sides[-1], sides[0]
-    text = f"{format_names(small)} {_is_or_are(small)} cut off from {format_names(large)}."
+    others = format_names(large) if len(format_names(large)) <= SENTENCE // 2 else "the rest of the cluster"
+    text = f"{format_names(small)} {_is_or_are(small)} cut off from {others}."
     if len(sides) > 2:
         parts = join_names([format_names(side, 3) for side in sides])
         text = f"{short_name(group.name)} is split into {len(sides)} partitions: {parts}."
         if len(sides) > 4 or len(text) > SENTENCE:
             text = f"{short_name(group.name)} is split into {len(sides)} partitions."
     elif blocked_state(inside) == "held":
-        text = f"{format_names(small)} cannot reach {format_names(large)} because the links are held."
+        text = f"{format_names(small)} cannot reach {others} because the links are held."
     yield text, _describe_sides(topo, group, sides)
 
 

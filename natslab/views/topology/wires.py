@@ -186,7 +186,7 @@ def has_long_subjects(topo: Seen, wire: Wire) -> bool:
 
 
 def list_subjects(wire: Wire, *, has_ends: bool = False) -> Element:
-    """Return a leafnode link's first subjects in each direction; `has_ends` names the servers they come from."""
+    """Return a leafnode link's first subjects in each direction; `has_ends` also names their origin."""
     lines = []
     for a, b, subjects in ((wire.a, wire.b, subjects_to_hub(wire)), (wire.b, wire.a, subjects_to_leaf(wire))):
         key, font = f"{wire.key}/to/{b}", "t12 mono" + " strike ink3" * wire.blocked
@@ -207,7 +207,9 @@ def _draw_leaf_details(topo: Seen, wire: Wire) -> list[Mark]:
         return []
     leaf, x, font = panels[0], sum(topo.plan.gap(*panels)) / 2, "t12 mono" + " strike ink3" * wire.blocked
     marks: list[Mark] = [
-        label(f"{wire.key}/subject{i}", x, leaf.title + LINE * i, [(text, f"{font} middle"), (tail, "t12 ink3")])
+        label(
+            f"{wire.key}/subject{i}", x, leaf.title + LINE * i, [(text, f"{font} middle"), (tail, "t12 ink3")]
+        )
         for i, (text, tail) in enumerate(_fit_subjects(topo, wire, *panels) or ())
     ]
     count = count_stored_since(topo.state, wire)

@@ -13,7 +13,9 @@ def name_server(names):
 
 
 def start_supercluster(names):
-    return Lab.supercluster({name_server(names): names.random.choice([3, 5]), f"x{name_server(names)[1:]}": 2})
+    return Lab.supercluster(
+        {name_server(names): names.random.choice([3, 5]), f"x{name_server(names)[1:]}": 2}
+    )
 
 
 def start_leafnodes(names):
@@ -30,9 +32,10 @@ async def supercluster(lab, names):
     await store(await lab.connect(names.name()), f"{prefix}.a", 12)
     for _ in range(3):
         await subscribe(lab, names.name(), names.subject())
-    follower = next(name for name in servers if name != lab.leader(stream))
+    # The lab watches through the first server, which therefore stays connected.
+    follower = next(name for name in servers[:0:-1] if name != lab.leader(stream))
     await asyncio.to_thread(lab.run, f"natslab cut --isolate {follower}")
-    return [("raft", stream), ("raft", stream, consumer)]
+    return [("raft", stream, consumer)]
 
 
 @system("topology", "servers", "overview", start=start_leafnodes)
