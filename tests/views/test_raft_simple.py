@@ -93,9 +93,9 @@ def test_messages_are_numbered_only_if_none_between_them_is_deleted():
 
 def test_live_message_is_drawn_although_a_heartbeat_follows_it():
     rig = Rig().healthy()
-    idle = len(draw(rig.state, "live").flights)
+    small = max(flight.r for flight in draw(rig.state, "live").flights)
     rig.publish()
-    assert len(draw(rig.state, "live").flights) == idle + 2
+    assert [flight.r > small for flight in draw(rig.state, "live").flights] == [True, True]
 
 
 def test_servers_are_drawn_before_the_stream_exists():

@@ -158,17 +158,21 @@ def draw_flights(state: State, group: Group, curves: Curves, change: Change) -> 
     """Return dots for the messages that the headline describes, and if live for the newest requests."""
     moving, messages = list(list_featured(group, change).values()), _list_between_peers(group)
     if state.mode == "live":
-        # A heartbeat follows each commit at once, and must not replace the message's dot.
-        recent = (m for m in messages if m.is_request and state.now - max(m.t, m.arrives_at) <= VISIBLE_TIME)
-        newest = {(m.a, m.b, m.entries > 0): m for m in recent}
-        moving += [m for m in newest.values() if m not in moving and _is_visible(state, m)]
+        recent = [m for m in messages if state.now - max(m.t, m.arrives_at) <= VISIBLE_TIME]
+        requests = [m for m in recent if m.is_request and _is_visible(state, m)]
+        # A heartbeat follows each commit at once, and must not replace its dot.
+        moving = [
+            *moving,
+            *sorted(requests, key=lambda m: m.entries > 0),
+            *(m for m in moving if m in recent),
+        ]
     elif slow := {(m.a, m.b): m for m in messages if m.t <= state.now < m.arrives_at and m not in moving}:
         moving += slow.values()  # they are still on a delayed link
     elif change.kind in ("lead", "stored"):  # the leader announces itself, or the commit
         appends = (m for m in messages if m.what == "append" and m.a == group.leader and m.arrives_at >= 0)
         moving += {m.b: m for m in appends if can_talk(state, m.a, m.b)}.values()
-    # Large dots come last, so that they cover the small ones.
-    return sorted((_draw_flight(state, group, curves[m.a, m.b], m) for m in moving), key=lambda each: each.r)
+    shown = {(m.a, m.b): m for m in moving}  # the last in each direction
+    return [_draw_flight(state, group, curves[ends], m) for ends, m in shown.items()]
 
 
 def _is_visible(state: State, m: Message) -> bool:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
+
 from natslab.drawing.scene import RECENTLY, Flight
 from natslab.drawing.shapes import path_points, points_path
 from natslab.drawing.text import short_name
 from natslab.views.topology.clients import trace_stems
-from natslab.views.topology.curve import Curve
+from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.gateways import trace_gateway
 from natslab.views.topology.plan import link_curve
 from natslab.views.topology.stacked import Ways
@@ -49,7 +51,7 @@ def draw_flights(topo: Seen, ways: Ways) -> list[Flight]:
                     title=f"A message from {a} to {b}.",
                 )
             )
-    return flights
+    return list({(f.x, f.y): f for f in flights}.values())  # the newest of those that end at one point
 
 
 def _find_path(topo: Seen, ways: Ways, a: str, b: str) -> str:
@@ -61,7 +63,7 @@ def _find_path(topo: Seen, ways: Ways, a: str, b: str) -> str:
         if box is None or plan.is_stacked:
             return ""
         stem = trace_stems(topo, box, topo.state.nodes[server]).get(client.removeprefix("client/"))
-        return "" if stem is None else (stem if client == a else Curve(*reversed(stem.points))).path()
+        return "" if stem is None else _stop_short(stem if client == a else Curve(*reversed(stem.points)))
     if box_a is not box_b and plan.is_stacked:
         return points_path(ways.get((a, b), []))
     if box_a is not box_b and box_a.side == box_b.side == "core":
@@ -70,4 +72,9 @@ def _find_path(topo: Seen, ways: Ways, a: str, b: str) -> str:
             box_a, box_b, is_adjacent=abs(order.index(box_a) - order.index(box_b)) == 1
         ).path()
     curve = link_curve(plan, Wire(a=a, b=b)) if a != b else None
-    return curve.path() if curve else ""
+    return _stop_short(curve) if curve else ""
+
+
+def _stop_short(curve: Curve | Elbow) -> str:
+    """Return a line's SVG path without its last pixels, so that a dot comes to rest beside its target."""
+    return curve.path(0, max(0.5, 1 - 9 / max(1.0, math.dist(*curve.ends))))

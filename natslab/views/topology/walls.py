@@ -15,6 +15,7 @@ from natslab.views.topology.state import Wire
 from natslab.views.topology.summary import blocked_state
 from natslab.views.topology.visible import Seen
 
+AGE_WIDTH = 80.0  # px for the longest age of a wall
 LABEL_RISE = 46.0  # px from a wall's label down to the top of the panels
 
 
@@ -34,6 +35,7 @@ def draw_wall(
     wires: list[Wire],
     label_y: float,
     ends: tuple[str, ...] = (),
+    has_age: bool = True,
 ) -> Mark:
     """Return a vertical wall at `x` from `y[0]` to `y[1]`, labelled at `label_y`, with a Heal action.
 
@@ -45,7 +47,8 @@ def draw_wall(
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y[0]:g}V{y[1]:g}", "wall", 3)
     pen.label("word", x, label_y, status, "t12 w6 middle")
-    pen.label("age", x, label_y + 14, format_age(now, wires), "t12 ink2 middle")
+    if has_age:
+        pen.label("age", x, label_y + 14, format_age(now, wires), "t12 ink2 middle")
     return pen.group(
         f"No data passes between {names}{suffix}.",
         state={"state": status, "wires": len(wires)},
@@ -118,6 +121,7 @@ class Walls:
         drawn = [n.name for n in box.nodes if n.name in side]
         routes = [w for w in self.topo.wires if w.a in self.plan.places and w.b in self.plan.places]
         routes = [w for w in routes if w.a in box.group.names and w.b in box.group.names]
+        free = 0.0  # x from which another wall's age has room
         for left, right in pairwise(drawn):
             if side[left] == side[right]:
                 continue
@@ -128,9 +132,9 @@ class Walls:
             blocked = [w for w in across if w.blocked]
             sag = max([sag_depth(len(box.nodes), self._span(w)) for w in blocked] or [0.0])
             y = box.top + 38, box.axis + max(30.0, sag + 12)
-            self.marks.append(
-                draw_wall(f"wall/{left}|{right}", self.topo.state.now, x, y, blocked, box.top + 16)
-            )
+            key, has_age = f"wall/{left}|{right}", x >= free
+            self.marks.append(draw_wall(key, self.topo.state.now, x, y, blocked, box.top + 16, (), has_age))
+            free = x + AGE_WIDTH if has_age else free
 
     def _crosses(self, wire: Wire, x: float) -> bool:
         """Return whether `x` lies between the two servers of a link."""
