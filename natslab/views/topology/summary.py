@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, format_interval, join_names, natural_key, pluralize, spell_number
-from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
+from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, text_width
 from natslab.views._contract import describe_outage
 from natslab.views.topology.labels import format_names, server_versions
 from natslab.views.topology.sides import Group, links_between, partitions_of
@@ -50,7 +50,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
     for piece in filter(None, notes):
         if len(f"{note} {piece}") <= NOTE:
             note = f"{note} {piece}".strip()
-    return shorten(sentence, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
+    return sentence, note
 
 
 _LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
@@ -87,7 +87,7 @@ def _describe_external(topo: Seen) -> Summary:
         note += f" There are leafnode connections on {format_names(hubs)}."
     if state.broken_links:
         text = f"A link is down on {format_names(state.broken_links)}. {text}"
-    return shorten(text, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
+    return text, note
 
 
 def describe_available(state: State) -> str:
@@ -159,14 +159,15 @@ def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator
     inside = [w for w in topo.wires if w.blocked and w.a in group.names and w.b in group.names]
     covered.update(w.key for w in inside)
     small, large = sides[-1], sides[0]
-    text = f"{format_names(small)} {_is_or_are(small)} cut off from {format_names(large)}."
+    others = format_names(large) if len(format_names(large)) <= SENTENCE // 2 else "the rest of the cluster"
+    text = f"{format_names(small)} {_is_or_are(small)} cut off from {others}."
     if len(sides) > 2:
         parts = join_names([format_names(side, 3) for side in sides])
         text = f"{short_name(group.name)} is split into {len(sides)} partitions: {parts}."
         if len(sides) > 4 or len(text) > SENTENCE:
             text = f"{short_name(group.name)} is split into {len(sides)} partitions."
     elif blocked_state(inside) == "held":
-        text = f"{format_names(small)} cannot reach {format_names(large)} because the links are held."
+        text = f"{format_names(small)} cannot reach {others} because the links are held."
     yield text, _describe_sides(topo, group, sides)
 
 
