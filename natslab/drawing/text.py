@@ -24,11 +24,11 @@ _WIDTHS = {
 }  # fmt: skip
 _EM = {c: n / 100 for n, cs in _WIDTHS.items() for c in cs} | dict.fromkeys("ABCKRVXZ", 0.7)
 SLACK, BOLD, OTHER = 1.04, 1.16, 0.66
-#: Where a line may end, from the best place to the worst. Digits in groups, and accents, stay together.
+#: Where a line may end, from the best place to the worst. Numbers keep their units, and letters accents.
 _BREAKS = [
     re.compile(pattern)
     for pattern in (
-        r"(?<= )(?<!\d (?=\d{3}\b))(?! )",
+        r"(?<= )(?<!\d (?=\d{3}\b|(?:[µm]?s|min|h|[KMG]i?B)\b|%))(?! )",
         r"(?<=\.)(?! )",
         r"(?<=[-_/:@,])(?! )|(?<=[a-z])(?=[A-Z][a-z])",
         r"(?<=.)(?![ \u0300-\u036f\u2069])",

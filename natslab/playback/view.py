@@ -154,7 +154,7 @@ class View:
         return Picture(self.name, text, svg, html_page.register_output(player, n), origin)
 
     def film(self, *, patterns: bool = True) -> Picture:
-        """Return a filmstrip as a static `Picture`: a few moments of the latest episode, side by side.
+        """Return a filmstrip as a static `Picture`: a few moments of the latest episode, two to a row.
 
         Raises CommandError if this view has no filmstrip, or if there is no episode to show. Otherwise the
         view is added to the tape's recently shown views.

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from natslab.drawing.scene import PICTURE_WIDTH
 from natslab.drawing.svg import to_svg
-from tests.browser.stage.conftest import StagePage, full, load_stage
+from tests.browser.stage.conftest import StagePage, cursor, full, load_stage
 from tests.views.pictures import find_covered_texts
 
 FAULTS = (Path(__file__).parent / "faults.js").read_text(encoding="utf-8")
@@ -27,7 +27,7 @@ def show(page, player, place, *, detail=False, theme="light"):
         StagePage(page), width=width, height=height + 40, body=body, pane=is_pane, setup=setup, calm=True
     )
     scene = player.scene(width=stage.sent("hello")[-1]["width"], detail=detail)
-    stage.emit(full(scene))
+    stage.emit(full(scene, at=cursor(t=scene.now, now=scene.now)))  # timers follow the cursor
     page.evaluate("nextFrame()")
     return scene, stage.root
 

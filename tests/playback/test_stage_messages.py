@@ -188,7 +188,7 @@ def test_a_widget_is_reused_and_gives_its_picture_as_svg(tape, wait_for):
     widget = view.widget()
     assert view.widget() is widget
     saved = take_snapshot(widget.model_id)
-    assert view.describe() in saved["text"] and view.player.describe()[0] in saved["svg"]
+    assert view.describe() in saved["text"] and view.player.scene().sentence[0][0] in saved["svg"]
     assert saved["svg"].count("<text") >= view.svg().count("<text")
     with pytest.raises(CommandError):
         take_snapshot("unknown-model")

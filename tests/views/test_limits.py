@@ -362,13 +362,13 @@ def test_a_limit_that_was_reached_later_is_not_blamed(has_closed):
 
 def test_topology_names_the_panels_that_do_not_fit():
     run = Replay(topology, servers=())
-    run.add(*(Server(name=f"{c}{n}", state="up", cluster=c) for c in "abc" for n in (1, 2)))
+    run.add(*(Server(name=f"{c}{n}", state="up", cluster=c) for c in "abcd" for n in (1, 2)))
     run.add(*(Link(a=a, b=b, type="gateway", state="open") for a, b in (("a1", "b1"), ("b1", "c1"))))
     for name, hub in (("x", "a1"), ("y", "c1")):
         run.server(name, "up").add(Link(a=name, b=hub, type="leafnode", state="open"))
     plan = build_topology(run.state).plan
     assert plan.rest and sorted(g.name for g in (*plan.rest, *(box.group for box in plan.boxes))) == [
-        *"abcxy"
+        *"abcdxy"
     ]
 
 
