@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
@@ -11,7 +12,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.drawing.scene import Rect, walk
 from natslab.drawing.svg import to_svg
 from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Sub
 from natslab.views import queue
@@ -19,7 +19,15 @@ from natslab.views.queue import Group, Lane, State
 from natslab.views.queue.state import MAX_BRICKS, MAX_CLIENTS, MAX_LANES, MAX_MESSAGES
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
-from tests.views.pictures import assert_legible, check, keyed, snapshotted
+from tests.views.pictures import (
+    assert_legible,
+    check,
+    check_simple,
+    find_covered_texts,
+    keyed,
+    simple_marks,
+    snapshotted,
+)
 from tests.views.queues import Story, bulk, died, members, texts
 
 # --- deliveries and losses -------------------------------------------------------------------
@@ -46,22 +54,30 @@ def test_a_member_that_dies_keeps_its_lane_and_its_lost_message() -> None:
     marks = keyed(scene)
     lost = marks["msg/c/1/23@w3/workers"]
     assert "dead" in lost.marks[0].classes and lost.light == ["msg/c/1/23@audit/"]
-    assert "strike" in marks["lane/workers/w3/name"].runs[0][1] and "lane/workers/w3/port/gone" in marks
+    assert "strike" in marks["lane/workers/w3/name"].runs[0][1]
     assert "strike" not in marks["lane/workers/w1/name"].runs[0][1]
     assert marks["way/workers/w3"].dash and not marks["way/workers/w1"].dash
-    band, first = marks["band/workers/w1"], marks["msg/c/1/3@w1/workers"]
-    assert (band.x - first.x) / 22 == pytest.approx(mean - 2 * sigma, abs=0.01)
-    assert band.w / 22 == pytest.approx(4 * sigma, abs=0.01)
-    assert {"expected 14 ± 6", "expected 6 ± 4", "lost"} <= set(texts(scene))
-    assert "w6" in marks["tick/audit/23"].runs[0][1], "the copy of the lost message is marked"
-    assert [(item.word, item.count) for item in scene.legend[:2]] == [("delivered", 95), ("lost", 1)]
+    band, unit = marks["band/workers/w1/bar/band"], marks["band/workers/w1/bar"].w / 17
+    assert band.x / unit == pytest.approx(mean - 2 * sigma, abs=0.01)
+    assert band.w / unit == pytest.approx(4 * sigma, abs=0.01)
+    assert [item.count for item in scene.legend] == [47, 1]
 
 
-def test_shortened_member_names_keep_their_copy_numbers() -> None:
-    story = members("billing-of-the-northern-region#1", "billing-of-the-northern-region#2")
+def test_long_member_names_are_whole() -> None:
+    names = "billing-of-the-northern-region#1", "billing-of-the-northern-region#2"
+    story = members(*names)
     story.pub(4)
-    names = [text for text in texts(queue.draw(story.state)) if text.startswith("bill") and "…" in text]
-    assert [name[-3:] for name in names] == ["…#1", "…#2"]
+    assert set(names) <= set(texts(check_simple(queue, story.state)))
+
+
+def test_a_lost_message_is_drawn_long_after_it_has_left_the_lane() -> None:
+    story = members("w1", "w2")
+    story.pub(8)
+    story.pub(to="w2")
+    story.tell(Drop(client="w2", why="slow consumer"))
+    story.pub(600)
+    marks = simple_marks(queue, story.state).values()
+    assert [mark.state["message"] for mark in marks if mark.state.get("state") == "lost"] == [9]
 
 
 def test_bricks_are_numbered_in_order_of_publishing() -> None:
@@ -70,7 +86,8 @@ def test_bricks_are_numbered_in_order_of_publishing() -> None:
     lane: list[Any] = [m for m in scene.marks if m.key.endswith("@w1/workers")]
     numbers = [m.state["message"] for m in lane]
     assert numbers == sorted(numbers) == [b.n for b in story.group().lanes["w1"].bricks]
-    assert [m.x for m in lane] == sorted(m.x for m in lane) and len({m.x for m in lane}) == 17
+    places = [(m.y, m.x) for m in lane]
+    assert places == sorted(places) and len(set(places)) == 17
     assert [m.marks[1].runs[0][0] for m in lane] == [str(n) for n in numbers]
 
 
@@ -282,7 +299,7 @@ def test_bulk_counts_are_exact_and_checked_for_fairness() -> None:
     marks = keyed(check(queue, story.state))
     bars = [marks[f"bar/lane/workers/{name}"] for name in ("w1", "w2", "w3")]
     assert [bar.state["messages"] for bar in bars] == [9_903, 10_170, 9_927]
-    assert bars[1].w > bars[2].w > bars[0].w
+    assert bars[1].marks[0].w > bars[2].marks[0].w > bars[0].marks[0].w
     bulk(story, {"w1": 6_000}, 3.0, 4.0)
     assert group.fair is False
     snapshotted(story.words())
@@ -461,48 +478,71 @@ def test_layout_compacts_as_messages_and_members_grow() -> None:
 
     one = members("w1", "w2")
     one.pub(to="w1")
-    assert brick(one).marks[0].w == 20
-    for _ in range(30):
-        one.pub(to="w1")
-    assert isinstance(brick(one), Rect) and brick(one).w == pytest.approx(6.9)
+    assert brick(one) is not None
     one.pub(200)
     assert brick(one) is None and "bar/lane/workers/w1" in keyed(queue.draw(one.state))
-    tight = keyed(queue.draw(crowd(13, 26).state))
-    assert "bar/lane/workers/w1" in tight
-    many = crowd(70, 900)
-    marks, table = keyed(queue.draw(many.state)), queue.table(many.state)
-    assert "more/workers" in marks
-    assert mentions(snapshotted(" ".join(texts(queue.draw(many.state)))), 40)
-    shown = [int(row[2]) for row, key in zip(table.rows, table.keys, strict=True) if key.startswith("lane/")]
+    table = queue.table(crowd(70, 900).state)
+    shown = [int(row[2]) for row in table.rows[1:-1]]
     assert shown == sorted(shown, reverse=True) and len(shown) == 30
     assert sum(shown) + int(table.rows[-1][2]) == 900
 
 
+def test_many_members_are_grouped_with_exact_totals_and_open_on_a_click() -> None:
+    story = crowd(70, 900)
+    story.pub(to="w33", arrives=False)
+    story.close("w33", "lost")
+    marks = simple_marks(queue, story.state)
+    rows = {key: mark.state["messages"] for key, mark in marks.items() if "lost" in mark.state}
+    assert rows.pop("hull/workers") == sum(rows.values()) == 901
+    assert "lane/workers/w33" in rows and len(rows) < 12 and marks["more/workers"].classes == "card"
+    opened = keyed(check_simple(queue, story.state, selection="more/workers"))
+    assert sum(key.startswith("part/") and key.endswith("/box") for key in opened) == 60
+
+
+def test_a_rate_replaces_the_dots_while_a_group_is_busy() -> None:
+    story = members("w1", "w2", "w3", "w4")
+    for second in range(4):
+        story.t = second + 0.5
+        for i in range(8):
+            story.pub(to=f"w{i % 4 + 1}")
+    busy, calm = (check_simple(queue, story.state, now=now) for now in (4.1, 9.0))
+    assert "hull/workers/rate" in keyed(busy) and not busy.flights and not any(m.message for m in busy.marks)
+    assert "hull/workers/rate" not in keyed(calm) and sum(bool(m.message) for m in calm.marks) == 32
+
+
+def test_history_has_every_message_and_ends_for_a_member_that_left() -> None:
+    story = crowd(3, 600)
+    story.close("w3")
+    story.t += 3600
+    story.pub(900)
+    lanes = story.group().lanes
+    assert all(sum(lane.slots) == lane.count for lane in lanes.values())
+    assert 4 < len(lanes["w3"].slots) < len(lanes["w1"].slots) / 2
+
+
 def test_hovering_one_copy_highlights_the_others() -> None:
-    marks = keyed(queue.draw(died().state))
+    story = members("w1", "w2")
+    story.sub("audit")
+    story.pub(6)
+    marks = keyed(queue.draw(story.state))
     lit = {key: mark.light for key, mark in marks.items() if mark.light}
-    assert len(lit) == 96
+    assert len(lit) == 12
     for key, others in lit.items():
-        assert others and all(key in marks[other].light for other in others)
+        assert all(key in marks[other].light for other in others)
 
 
-def test_legend_counts_the_marks() -> None:
+def test_legend_counts_the_members_dots() -> None:
     scene = queue.draw(died().state)
-    paint = [m.classes for m in walk(scene.marks) if isinstance(m, Rect)]
-    counts = {item.word: item.count for item in scene.legend}
-    assert counts["delivered"] == paint.count("flight fill") and counts["lost"] == paint.count("dead fill")
+    paint = Counter(m.marks[0].classes for m in scene.marks if m.message and m.key.endswith("/workers"))
+    assert {item.classes: item.count for item in scene.legend} == paint
 
 
 def test_only_new_messages_are_animated() -> None:
     story = died()
     scene = queue.draw(story.state)
-    assert 0 < len({f.group for f in scene.flights}) <= 8
-    newest = [f for f in scene.flights if f.label]
-    assert {f.label for f in newest} == {"#48"} and {f.key for f in newest} == {
-        "fly/c/1/48@audit/",
-        "fly/c/1/48@w4/workers",
-    }
-    assert all(f.t1 is not None and f.t0 <= f.t1 for f in scene.flights)
+    resting = {f.key for f in scene.flights if f.end == "delivered" and not f.seconds}
+    assert resting == {"fly/c/1/48@audit/", "fly/c/1/48@w4/workers"}
+    assert all(f.t1 is not None and f.t0 <= f.t1 for f in scene.flights) and not find_covered_texts(scene)
     story.pub(to="w2", arrives=False)
     under_way = [f for f in queue.draw(story.state).flights if f.end == "open"]
     assert [(f.key, f.t1) for f in under_way] == [("fly/c/1/49@w2/workers", None)]
@@ -612,11 +652,3 @@ def test_random_events_give_a_valid_picture(events: list[Event], step: float) ->
         judged = 0 if group.had_external_member else group.total
         assert sum(lane.mean for lane in group.lanes.values()) == pytest.approx(judged, abs=1e-3)
         assert all(lane.var >= 0 and lane.lost <= lane.count for lane in group.lanes.values())
-
-
-def test_message_numbers_differ_from_counts_and_are_in_the_legend() -> None:
-    story = members("w1", "w2")
-    story.pub(12)
-    scene = check(queue, story.state)
-    assert [flight.label for flight in scene.flights if flight.label] == ["#12"]
-    assert any("#" in entry.word for entry in scene.legend)

@@ -54,16 +54,20 @@ def test_instant_bulk_is_shared_among_current_members():
     assert [mean for mean, _ in story.group().expected.values()] == [50, 50]
 
 
-def test_losses_of_several_members_are_summed_and_drawn_on_their_bars():
+def test_losses_of_several_members_are_summed_and_drawn():
     story = members("w1", "w2", "w3")
     for name in ("w1", "w2"):
         story.pub(2, to=name, arrives=False)
         story.close(name, "lost")
     assert mentions(snapshotted(story.words()), 4, "w1", "w2")
     bulk(story, {"w3": 5000}, 1.0, 2.0)
-    assert (
-        sum(key.endswith("/lost") and key.startswith("bar/") for key in keyed(check(queue, story.state))) == 2
-    )
+    marks = keyed(check(queue, story.state)).values()
+    assert sorted(mark.state["message"] for mark in marks if mark.message and mark.state["state"] == "lost") == [
+        1,
+        2,
+        3,
+        4,
+    ]
 
 
 def test_members_that_left_are_named_until_none_is_left():

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
 from natslab._util.text import format_elapsed, format_int, pluralize
-from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import WIDTH, Mark, Scene
-from natslab.drawing.text import join_note, sanitize_text
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Align, Element, Frame
+from natslab.drawing.pen import rect
+from natslab.drawing.scene import TOP, Mark, Scene
+from natslab.drawing.text import Run, join_note, sanitize_text
+from natslab.views import _parts as parts
 from natslab.views._contract import Table, ViewState, blank_scene
 from natslab.views._traffic.state import Client, Meter, Traffic
 
@@ -21,6 +24,8 @@ UNREPORTED = (
 PARTIAL = "Not all connections were read, so the counts are lower bounds."
 STALE_AFTER = 10.0  # seconds after which a report's age is shown
 MAX_SEGMENTS = 8  # per bar
+MIN_ONE_LINE = 700  # width of a scene whose bars are beside the names
+BAR_WIDTH, RATE_WIDTH, TOTAL_WIDTH = 200.0, 72.0, 88.0
 
 Members = list[tuple[Client, Meter]]
 
@@ -81,7 +86,7 @@ def group_rows(
     for client, meter in members:
         groups.setdefault((name(client, meter), meter.queue, client.account), []).append((client, meter))
     several = len({account for _, _, account in groups}) > 1
-    return [Row(key[0], f"{key[2][:12]}: " * several + detail(group), group) for key, group in groups.items()]
+    return [Row(key[0], f"{key[2]}: " * several + detail(group), group) for key, group in groups.items()]
 
 
 def format_clients(members: Members) -> str:
@@ -118,69 +123,68 @@ class Chart:
     def to_scene(self, state: ViewState, view: str, title: str) -> Scene:
         """Return a complete scene that shows only this chart."""
         scene = blank_scene(state, view, title, SOURCES, *self.summary)
-        scene.width = state.width
-        self.draw(scene, 100)
+        self.draw(scene, TOP - 16)
         return scene
 
     def draw(self, scene: Scene, y: float) -> None:
         """Append the chart to `scene` below `y` and set the scene's height; do nothing if it has no rows."""
         if not any(section.rows for section in self.sections):
             return
-        right, pitch = scene.width - 24, 24 if scene.width == WIDTH else 38
-        for i, section in enumerate(self.sections):
-            if not section.rows:
-                continue
-            pen = Pen(f"counted/{i}")
-            pen.label("title", 24, y + 28, section.title, "t12 w6", max_width=right - 180)
-            pen.label("rate", right - 92, y + 28, "per second", "t11 ink3 end")
-            pen.label("total", right, y + 28, "messages", "t11 ink3 end")
-            pen.path("rule", f"M24 {y + 36.5:g}H{right}", "edge hair")
-            scene.marks.append(pen.group(sanitize_text(section.title)))
-            y += 38
-            shown, rest = section.split()
-            longest = max(map(self._bar_value, shown))
-            for j, row in enumerate([*shown, *rest]):
-                classes = "t12 ink3" if j == len(shown) else "t12 mono" if section.subjects else "t13"
-                scene.marks.append(
-                    self._draw_row(f"{pen.key}/{j}", row, classes, longest * (j < len(shown)), scene.width, y)
-                )
-                y += pitch
-        for i, text in enumerate(self._footer_lines(scene.now)):
-            y += 16
-            scene.marks.append(label(f"counted/foot/{i}", 24, y + 10, text, "t11 ink3", max_width=right - 24))
-        scene.height = y + 24
+        sections = (
+            self._draw_section(f"counted/{i}", each, scene.width) for i, each in enumerate(self.sections)
+        )
+        lines = enumerate(self._footer_lines(scene.now))
+        footer = boxes.stack(*(boxes.text(f"counted/foot/{i}", text, "t12 ink3") for i, text in lines), gap=0)
+        sheet = boxes.lay_out(boxes.stack(*sections, footer, gap=16), scene.width, y + 16)
+        scene.marks += sheet.marks
+        scene.height = sheet.bottom + 12
+
+    def _draw_section(self, key: str, section: Section, width: int) -> Element | None:
+        if not section.rows:
+            return None
+        title = boxes.text(f"{key}/title", section.title, "t12 w6")
+        heading = _arrange(key, title, ("per second", "t12 ink3"), ("messages", "t12 ink3"), "end")
+        (shown, rest), font = section.split(), "t12 mono" if section.subjects else "t13"
+        longest = max(map(self._bar_value, shown))
+        rows = [self._draw_row(f"{key}/{j}", row, font, longest, width) for j, row in enumerate(shown)]
+        rows += [self._draw_row(f"{key}/{len(shown)}", row, "t12 ink3", 0, width) for row in rest]
+        head = boxes.group(
+            key, boxes.stack(heading, parts.rule(f"{key}/rule")), title=sanitize_text(section.title)
+        )
+        return boxes.stack(head, *rows, gap=6)
 
     def _bar_value(self, counter: Row | Meter) -> float:
         """Return the value that sets a bar's length: the rate, or the total until rates are known."""
         return counter.rate if self.traffic.window else counter.total
 
-    def _draw_row(self, key: str, row: Row, classes: str, longest: float, width: int, y: float) -> Mark:
-        """Return the mark for one row at `y`; a value of `longest` fills the bar, and 0 omits the bar."""
-        pen, right, is_wide = Pen(key), width - 24, width == WIDTH
-        pen.label("name", 24, 17, row.name, classes, max_width=226 if is_wide else 270)
-        pen.label(
-            "detail", 260 if is_wide else 24, 17 if is_wide else 32, row.detail, "t11 ink2", max_width=250
+    def _draw_row(self, key: str, row: Row, font: str, longest: float, width: int) -> Element:
+        """Return one row in a scene of this `width`; a value of `longest` fills the bar, and 0 omits it."""
+
+        def draw_bar(at: Frame) -> Iterator[Mark]:
+            x, scale = at.left, (at.right - at.left) / longest
+            lengths = sorted((self._bar_value(meter) * scale for _, meter in row.members), reverse=True)
+            # Too many or too thin segments would be unreadable.
+            if len(lengths) > MAX_SEGMENTS or any(0 < length < 3 for length in lengths):
+                lengths = [sum(lengths)]
+            for i, length in enumerate(filter(None, lengths)):
+                yield rect(f"{key}/{i}", x, at.top, max(1.5, length - 1.5), 8, "fill flight", 2)
+                x += length
+
+        name, detail = (
+            boxes.text(f"{key}/name", row.name, font),
+            boxes.text(f"{key}/detail", row.detail, parts.REMARK),
         )
-        x, top, bar_width, height = (520.0, 7, 200, 12) if is_wide else (right - 170.0, 25, 170, 7)
-        parts = sorted(
-            (self._bar_value(m) * bar_width / longest for _, m in row.members if longest), reverse=True
+        names = boxes.wrap(name, detail, gap=10, line_gap=0)
+        bar = boxes.figure(8, draw_bar) if longest and self._bar_value(row) else None
+        main = (
+            boxes.row((names, None), (bar, BAR_WIDTH))
+            if width >= MIN_ONE_LINE
+            else boxes.stack(names, bar, gap=2)
         )
-        # Too many or too thin segments would be unreadable.
-        if len(parts) > MAX_SEGMENTS or any(0 < part < 3 for part in parts):
-            parts = [sum(parts)]
-        for i, part in enumerate(filter(None, parts)):
-            pen.rect(f"{i}", x, top, max(1.5, part - 1.5), height, "fill flight", 1.5)
-            x += part
-        pen.label(
-            "rate",
-            right - 92,
-            17,
-            self._format_rate(row),
-            "t12 w6 num end" if row.rate else "t12 ink3 num end",
-        )
-        pen.label("total", right, 17, _format_count(row.total), "t12 ink2 num end")
-        return pen.group(
-            sanitize_text(f"{row.name[:120]}: {pluralize(row.total, 'message')}. {row.detail[:160]}"), y=y
+        rate = self._format_rate(row), "t12 w6 num" if row.rate else "t12 ink3 num"
+        title = sanitize_text(f"{row.name[:120]}: {pluralize(row.total, 'message')}. {row.detail[:160]}")
+        return boxes.group(
+            key, _arrange(key, main, rate, (_format_count(row.total), "t12 ink2 num")), title=title
         )
 
     def _format_rate(self, row: Row) -> str:
@@ -218,6 +222,15 @@ class Chart:
                     table.rows.append([row.name, row.detail, self._format_rate(row), format_int(row.total)])
                     table.keys.append(f"counted/{i}/{j}" if j >= 0 else f"counted/{i}")
         return table
+
+
+def _arrange(key: str, main: Element, rate: Run, total: Run, align: Align = "start") -> Element:
+    """Return an element with the chart's two columns of figures to its right."""
+    rates, totals = (
+        boxes.text(f"{key}/rate", [rate], align="end"),
+        boxes.text(f"{key}/total", [total], align="end"),
+    )
+    return boxes.row((main, None), (rates, RATE_WIDTH), (totals, TOTAL_WIDTH), gap=4, align=align)
 
 
 def _format_count(n: int, unit: int = 10**9) -> str:

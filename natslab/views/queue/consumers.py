@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, inflect, join_names, pluralize
 from natslab.drawing.text import first_short, short_name
-from natslab.views._consumers import Consumer
 from natslab.views._counts import Count
+from natslab.views.queue.outcomes import find_record
 from natslab.views.queue.state import Group, State
 
 
@@ -28,15 +28,9 @@ def describe_consumer(state: State, group: Group) -> str:
     return first_short(f"{lead}: {join_names(shares)}.", f"{lead} to its clients.")
 
 
-def _find_consumer(state: State, group: Group) -> Consumer | None:
-    """Return the consumer whose clients are a group's members; None if another has taken its name."""
-    consumer = state.consumers.by_key.get(group.consumer)
-    return consumer if consumer and consumer.life == group.life else None
-
-
 def may_have_redelivered(state: State, group: Group) -> bool:
     """Return whether a consumer's deliveries may be more than its messages."""
-    record = state.ledger.consumers.get(group.consumer) if _find_consumer(state, group) else None
+    record = find_record(state, group)
     if record is None:
         return bool(group.redelivered or group.bulk)
     return bool(group.redelivered or record.repeats or record.resumes or record.dseq > record.delivered)
@@ -49,8 +43,8 @@ def format_redelivered(group: Group) -> str:
 
 def count_unattributed(state: State, group: Group) -> int:
     """Return the number of a consumer's deliveries whose client is unknown; 0 for a core queue group."""
-    consumer = _find_consumer(state, group)
-    return consumer.unattributed if consumer else 0
+    consumer = state.consumers.by_key.get(group.consumer)
+    return consumer.unattributed if consumer and consumer.life == group.life else 0
 
 
 def explain_consumers(state: State, groups: list[Group]) -> Iterator[str]:

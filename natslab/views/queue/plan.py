@@ -1,128 +1,158 @@
-"""The layout and scale of the queue scene."""
+"""Decide what the queue view draws: its panels, their rows, and which rows stand for many."""
 
 from __future__ import annotations
 
-import math
-from typing import NamedTuple
+from dataclasses import dataclass, field
+from statistics import median
 
-import msgspec
+from natslab._util.text import format_int, natural_key, pluralize
+from natslab.views._families import group_by_family
+from natslab.views.queue.state import Group, Lane, State, plain_lanes, publishes_to, was_killed
 
-from natslab._util.text import format_int
-from natslab.drawing.scene import NARROW, WIDTH
-from natslab.drawing.text import short_name, text_width
-from natslab.views.queue.state import Group, Lane, State, plain_lanes
-
-
-class Columns(NamedTuple):
-    """The x coordinates of the scene's elements, from left to right."""
-
-    source: float  # the publishers' ports
-    trunk: float
-    gate: float  # left edge of a group's box
-    split: float
-    port: float  # the members' ports
-    names: float  # left edge of the names
-    name_width: float  # maximum width of a name
-    right: float  # right limit of bricks, bands and labels
-    end: float  # right edge of the counts
+MAX_PANELS = 4  # with more groups, each is only a row
+MAX_ROWS, MAX_PLAIN = 14, 5  # of a panel, and of the plain subscribers; the last one may stand for the rest
+MAX_COMPARED = 8  # publishers whose subjects are compared with those of each group
+SLOW_FACTOR, MIN_SLOW = 3, 0.02  # how many times longer than the others a slow worker takes; in seconds
 
 
-WIDE = Columns(129.0, 150.0, 168.5, 190.0, 226.0, 238.0, 150.0, 816.0, 862.0)
-COMPACT = Columns(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 104.0, NARROW - 40.0, NARROW - 34.0)
+@dataclass
+class Row:
+    """A member or a plain subscriber, with its `lane`; or several, whose `parts` a click lists."""
 
-PITCH, SLIM, MIN_PITCH = 22.0, 8.9, 3.5  # pixels per message: numbered brick, thin brick, thinnest copy
-COPY_PITCHES = (SLIM, 7.2, 5.9, 4.9, 4.1, MIN_PITCH)
-NARROW_PITCH = 19.0  # pitch of numbered bricks in a narrow scene
-LARGE_PITCHES = (36.0, 28.0)  # of numbered bricks at the simple level, where they fit
-SIMPLE_HEIGHT, SIMPLE_FRAME = 340.0, 50.0  # for all lanes and groups, and what a group needs of that
-LANE, TIGHT = 52.0, 20.0  # lane to lane
-TOP = 168.0  # y of the first lane's centre
-PUBLISHER_PITCH = 46.0  # publisher to publisher
-TIGHT_ABOVE = 12  # with more members than this, lanes are sorted and packed
-MAX_LANES_DRAWN = 30  # per group when packed; the middle ones are only counted
-MAX_GROUPS_DRAWN = 12  # a service has a group for each endpoint
-MAX_PLAIN, MAX_PUBLISHERS = 5, 3  # plain subscribers and publishers drawn individually
+    key: str
+    name: str
+    lanes: list[tuple[Group | None, Lane]]
+    count: int
+    parts: list[Row] = field(default_factory=list)
+    is_rest: bool = False  # its parts have nothing in common, so it has no bar
 
-
-class Plan(msgspec.Struct):
-    """The scale and drawing style of one queue scene."""
-
-    x0: float  # left edge of the bricks
-    right: float  # right limit of bricks, bands and labels
-    unit: float  # pixels per message
-    how: str  # numbered | slim | bar
-    tight: bool
-    at: Columns
-    step: float  # lane to lane, unless they are packed
-    brick: float = 22.0  # height of a numbered brick
-
-    def x(self, messages: float) -> float:
-        """Return the x at which a lane with this many messages ends."""
-        return self.x0 + messages * self.unit
+    @property
+    def lane(self) -> Lane | None:
+        """The lane of its only subscriber; None if it stands for a group or for several."""
+        return None if self.parts or not self.lanes else self.lanes[0][1]
 
 
-def is_tight(state: State) -> bool:
-    """Return whether there are so many members that their lanes are sorted and packed closely."""
-    return sum(len(g.lanes) for g in state.groups.values()) > TIGHT_ABOVE
+@dataclass
+class Panel:
+    """A group with its members, many groups with a row each, or (without `groups`) the plain subscribers."""
+
+    key: str
+    groups: list[Group]
+    rows: list[Row]
+
+    @property
+    def group(self) -> Group | None:
+        """The group whose members are its rows, if there is one."""
+        return self.groups[0] if self.key.startswith("hull/") else None
 
 
-def split_groups(state: State) -> tuple[list[Group], list[Group]]:
-    """Return the busiest groups, to draw in order of creation, and the others, which are only counted."""
-    rest = sorted(state.groups.values(), key=lambda group: -group.total)[MAX_GROUPS_DRAWN:]
-    hidden = {group.name for group in rest}
-    return [group for group in state.groups.values() if group.name not in hidden], rest
-
-
-def split_lanes(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
-    """Return the group's lanes to draw, top to bottom, and the remaining ones that are only counted.
-
-    Packed lanes are sorted busiest first, and beyond MAX_LANES_DRAWN the middle ones are left out. Otherwise
-    all are drawn, in order of joining.
-    """
-    lanes = list(group.lanes.values())
-    if not is_tight(state):
-        return lanes, []
-    lanes.sort(key=lambda lane: (-lane.count, lane.label))
-    if len(lanes) <= MAX_LANES_DRAWN:
-        return lanes, []
-    half = MAX_LANES_DRAWN // 2
-    return lanes[:half] + lanes[-half:], lanes[half:-half]
-
-
-def build_plan(state: State) -> Plan:
-    """Return the layout with the largest scale that fits: numbered bricks, thin bricks or bars."""
-    at = WIDE if state.width == WIDTH else COMPACT
-    lanes = [lane for group in state.groups.values() for lane in group.lanes.values()]
-    plain = list(plain_lanes(state).values())
-    packed = is_tight(state)
-    longest = max((text_width(short_name(lane.label), "t14 w6") for lane in lanes + plain), default=0)
-    if len(state.clusters) > 1 and not packed:
-        # A lane shows its server below its name.
-        places = [state.places.get(lane.client, "") for lane in lanes + plain]
-        longest = max([longest, *(text_width(f"on {short_name(place)}", "t11") for place in places if place)])
-    x0 = at.names + min(max(longest + 9, 50), at.name_width)
-    max_count = max((lane.count for lane in lanes + plain), default=0)
-    right = min(at.right, at.end - text_width(format_int(max_count), "t20 w6") - 14)
-    reach = max(
-        [lane.mean + 2 * lane.sigma for lane in lanes if lane.var > 0 and state.detail]
-        + [la.count for la in lanes]
-        + [1]
+def find_slow(group: Group) -> list[Lane]:
+    """Return the workers that take several times as long to ack a message as most of the others."""
+    timed = [lane for lane in group.lanes.values() if lane.timed_acks > 1]
+    usual = median(sorted(lane.ack_time for lane in timed)[:-1]) if timed[1:] else None
+    return (
+        []
+        if usual is None
+        else [each for each in timed if each.ack_time > max(MIN_SLOW, SLOW_FACTOR * usual)]
     )
-    numbers = max((brick.n for lane in lanes for brick in lane.bricks), default=0)
-    pitch = (PITCH if at is WIDE else NARROW_PITCH) if numbers < 1000 else PITCH + 8
-    as_bricks = not packed and all(lane.count == len(lane.bricks) for lane in lanes)
-    step = LANE
-    if not state.detail:
-        free = SIMPLE_HEIGHT - SIMPLE_FRAME * len(state.groups)
-        step = min(LANE, max(36 if len(state.clusters) > 1 else 26, free // max(1, len(lanes + plain))))
-        for large in LARGE_PITCHES if as_bricks and numbers < 100 else ():
-            if large < step and (reach + any(lane.lost for lane in lanes)) * large <= right - x0:
-                return Plan(x0, right, large, "numbered", packed, at, step, large - 2)
-    if as_bricks and reach * pitch <= right - x0:
-        return Plan(x0, right, pitch, "numbered", packed, at, step)
-    if as_bricks and reach * SLIM <= right - x0:
-        return Plan(x0, right, SLIM, "slim", packed, at, step)
-    # Round the scale up in steps, so that bars usually grow instead of being rescaled.
-    scale = 10 ** math.floor(math.log10(reach))
-    top = next(scale * f for f in (1, 1.2, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10) if scale * f >= reach)
-    return Plan(x0, right, (right - x0) / top, "bar", packed, at, step)
+
+
+def _merge(key: str, name: str, rows: list[Row], *, is_rest: bool = False) -> Row:
+    lanes = [lane for row in rows for lane in row.lanes]
+    return Row(key, name, lanes, sum(row.count for row in rows), rows, is_rest)
+
+
+def _limit(state: State, rows: list[Row], limit: int, key: str, noun: str) -> list[Row]:
+    """Return at most `limit` rows: those in trouble, the busiest and the idlest, and one for all others."""
+    if len(rows) <= limit:
+        return rows
+    groups = {group.name: group for row in rows for group, _ in row.lanes if group}
+    slow = {id(lane) for group in groups.values() for lane in find_slow(group)}
+    by_count = sorted(rows, key=lambda row: -row.count)
+    places = {row.key: min(i, len(rows) - 1 - i) for i, row in enumerate(by_count)}
+
+    def rank(row: Row) -> tuple[bool, int]:
+        return not any(la.lost or was_killed(state, la) or id(la) in slow for _, la in row.lanes), places[
+            row.key
+        ]
+
+    ranked = sorted(by_count, key=rank)
+    kept = {row.key for row in ranked[: max(4, limit // 2 + 1)]}
+    rest = [row for row in by_count if row.key not in kept]
+    more = _merge(key, pluralize(len(rest), f"more {noun}"), rest, is_rest=True)
+    return [*(row for row in by_count if row.key in kept), more]
+
+
+def _list_members(group: Group) -> list[Row]:
+    rows = [Row(f"lane/{group.name}/{k}", k, [(group, la)], la.count) for k, la in group.lanes.items()]
+    earlier = f"{format_int(group.evicted)} earlier"
+    return rows + [Row(f"earlier/{group.name}", earlier, [], group.evicted_count, [], True)] * bool(
+        group.evicted
+    )
+
+
+def list_panels(state: State) -> list[Panel]:
+    """Return the panels of all groups, in the order of their creation, and that of the plain subscribers."""
+    panels = []
+    if len(state.groups) <= MAX_PANELS:
+        for name, group in state.groups.items():
+            rows = _list_members(group)
+            shown = _limit(state, rows[: len(group.lanes)], MAX_ROWS, f"more/{name}", "member")
+            panels.append(Panel(f"hull/{name}", [group], shown + rows[len(group.lanes) :]))
+    else:
+        streams = list(dict.fromkeys(group.stream for group in state.groups.values()))
+        is_mixed = len(streams) > MAX_PANELS
+        for stream in ["*"] if is_mixed else streams:
+            groups = {name: g for name, g in state.groups.items() if is_mixed or g.stream == stream}
+            panels.append(
+                Panel(f"groups/{stream}", list(groups.values()), _list_groups(state, groups, stream))
+            )
+    plain = [Row(f"plain/{k}", k, [(None, lane)], lane.count) for k, lane in plain_lanes(state).items()]
+    return panels + [Panel("copies", [], _limit(state, plain, MAX_PLAIN, "more/", "subscriber"))] * bool(
+        plain
+    )
+
+
+def _list_groups(state: State, groups: dict[str, Group], stream: str) -> list[Row]:
+    """Return a row for each group or, if those are too many, for each family of groups."""
+    rows = {name: _merge(f"hull/{name}", name, _list_members(group)) for name, group in groups.items()}
+    families = group_by_family(sorted(rows, key=natural_key), 3 if len(rows) > MAX_ROWS else len(rows) + 1)
+    merged = [
+        _merge(f"family/{stream}/{family}", family, [rows[n] for n in names]) if names[1:] else rows[names[0]]
+        for family, names in families.items()
+    ]
+    return _limit(state, merged, MAX_ROWS, f"more-groups/{stream}", "row")
+
+
+def locate_rows(state: State) -> dict[str, str]:
+    """Return, for the key of each group, member and plain subscriber, that of the mark which counts it."""
+
+    def list_keys(row: Row) -> list[str]:
+        return [row.key, *(key for part in row.parts for key in list_keys(part))]
+
+    panels = list_panels(state)
+    rows = {key: row.key for panel in panels for row in panel.rows for key in list_keys(row)}
+    return rows | {panel.key: panel.key for panel in panels}
+
+
+def list_sources(state: State, panel: Panel) -> list[str]:
+    """Return the streams and the publishers from which a panel's messages come."""
+    streams = dict.fromkeys(group.stream for group in panel.groups if group.stream in state.publishers)
+    lanes = [lane for row in panel.rows for group, lane in row.lanes if not (group and group.consumer)]
+    clients = [name for name, publisher in state.publishers.items() if lanes and not publisher.is_stream]
+    if len(clients) > MAX_COMPARED:
+        return [*streams, *clients * any(lane.count for lane in lanes)]
+    return [*streams, *(name for name in clients if publishes_to(state, name, lanes))]
+
+
+def list_branches(state: State) -> list[tuple[list[str], list[Panel]]]:
+    """Return the panels in sets that have no source in common, each with its sources."""
+    branches: list[tuple[list[str], list[Panel]]] = []
+    for panel in list_panels(state):
+        sources = list_sources(state, panel)
+        linked = [branch for branch in branches if not set(sources).isdisjoint(branch[0])]
+        at = branches.index(linked[0]) if linked else len(branches)
+        branches = [branch for branch in branches if branch not in linked]
+        names = dict.fromkeys([*(name for names, _ in linked for name in names), *sources])
+        branches.insert(at, (list(names), [*(each for _, panels in linked for each in panels), panel]))
+    return branches

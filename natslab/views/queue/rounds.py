@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from natslab._util.text import join_names, pluralize
+from natslab._util.text import join_names
 from natslab.drawing.text import first_short, short_name
-from natslab.views._shares import format_shares
 from natslab.views.queue.state import Group, State, iter_lanes
 
 PAUSE = 1.0  # seconds without a delivery that end a round
@@ -18,14 +17,12 @@ def begin_round(state: State) -> None:
         publisher.before = publisher.count
 
 
-def describe_shares(group: Group) -> str:
-    """Return a sentence on the members' shares of the round; "" if it has all messages or at most one."""
-    lanes = [lane for lane in group.lanes.values() if lane.alive or lane.count > lane.before]
-    total = sum(lane.count - lane.before for lane in lanes)
-    if not 1 < total < group.total or group.evicted:
-        return ""
-    shares = format_shares([(lane.label, lane.count - lane.before) for lane in lanes], "members")
-    return first_short(f"Of the last {pluralize(total, 'message')}, {join_names(shares)}.", "")
+def count_round(state: State) -> int:
+    """Return the messages of a lone queue group's latest round; 0 if it has all messages or at most one."""
+    group, *others = state.groups.values()
+    total = sum(lane.count - lane.before for lane in group.lanes.values())
+    is_plain = not (others or group.evicted or group.consumer or group.losses)
+    return total if is_plain and 1 < total < group.total else 0
 
 
 def describe_origin(state: State, group: Group) -> str:

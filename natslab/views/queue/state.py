@@ -25,13 +25,15 @@ P_UNEVEN = 0.05
 
 
 class Brick(msgspec.Struct, array_like=True):
-    """One message in one lane, drawn as a small rectangle."""
+    """One message in one lane."""
 
     id: str
     n: int  # its number in order of publishing; 0 = not known
     state: str  # way: sent to the member | here: received | lost
     sent: float
     t: float  # tape seconds of its latest update
+    attempt: int = 1  # a consumer's delivery count
+    outcome: str = ""  # how a consumer's delivery was seen to end, such as "acked"
 
 
 class Lane(msgspec.Struct, omit_defaults=True):
@@ -68,6 +70,15 @@ class Lane(msgspec.Struct, omit_defaults=True):
     ended: list[int] = []  # sids of its last closed subscriptions, which may still be draining
     batch_at: float = 0.0  # tape seconds of its latest batch
     before: int = 0  # its `count` when the latest round began
+    outcomes: dict[str, int] = {}  # the numbers of a consumer's deliveries that were seen to end, by outcome
+    timed_acks: int = 0
+    ack_seconds: float = 0.0  # their total time since the delivery
+    slots: list[float] = []  # its messages in each of its group's time slots
+
+    @property
+    def ack_time(self) -> float:
+        """Its mean seconds from a delivery to the ack; 0 before the first."""
+        return self.ack_seconds / max(1, self.timed_acks)
 
     @property
     def alive(self) -> bool:
@@ -111,6 +122,10 @@ class Group(msgspec.Struct, omit_defaults=True):
     has_lost_stream: bool = False  # that consumer's stream was deleted
     has_twin: bool = False  # another consumer has delivered one of its messages too
     fanned_out: bool = False  # one delivery reached several of its subscribers
+    clock: float = 0.0  # seconds since its first arrival, with long pauses shortened
+    clocked_at: float = 0.0  # the tape time of that
+    slot: float = 0.025  # seconds of that clock in each of the members' `slots`
+    recent: dict[int, int] = {}  # whole tape second -> arrivals
 
     @property
     def members(self) -> dict[str, int]:
@@ -244,6 +259,11 @@ def cluster_of(state: State, client: str) -> str:
     """Return the cluster of a client's server, or the server's name if unclustered; "" if unknown."""
     place = state.places.get(client, "")
     return state.clusters.get(place) or place
+
+
+def was_killed(state: State, lane: Lane) -> bool:
+    """Return whether a member has gone because its client or its program was killed."""
+    return bool(lane.gone and state.observed and state.observed.context.absent.get(lane.client) == "killed")
 
 
 def member_clusters(state: State, group: Group) -> list[str]:

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 from natslab._util.text import format_int, is_typo, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
-from natslab.views._shares import format_shares
 from natslab.views._unobserved import REMEDY
 from natslab.views.queue.consumers import (
     count_unattributed,
@@ -17,8 +16,7 @@ from natslab.views.queue.consumers import (
 )
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.groups import competes
-from natslab.views.queue.plan import MAX_PLAIN, split_groups, split_lanes
-from natslab.views.queue.rounds import describe_origin, describe_shares
+from natslab.views.queue.plan import MAX_PLAIN, Row, locate_rows
 from natslab.views.queue.state import (
     MIN_EXPECTED,
     P_UNEVEN,
@@ -30,7 +28,24 @@ from natslab.views.queue.state import (
     member_clusters,
     plain_lanes,
 )
-from natslab.views.queue.steps import describe_step
+
+MAX_GROUPS_LISTED, MAX_LANES_LISTED = 12, 30  # in the table; a service has a group for each endpoint
+SORTED_ABOVE = 12  # with more members than this, the table lists the busiest first
+
+
+def split_groups(state: State) -> tuple[list[Group], list[Group]]:
+    """Return the busiest groups, in order of creation, and the others, which the table only counts."""
+    rest = sorted(state.groups.values(), key=lambda group: -group.total)[MAX_GROUPS_LISTED:]
+    hidden = {group.name for group in rest}
+    return [group for group in state.groups.values() if group.name not in hidden], rest
+
+
+def _split_lanes(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
+    """Return the members that the table lists, and those in the middle of many, which it only counts."""
+    lanes, half = list(group.lanes.values()), MAX_LANES_LISTED // 2
+    if sum(len(each.lanes) for each in state.groups.values()) > SORTED_ABOVE:
+        lanes.sort(key=lambda lane: (-lane.count, lane.label))
+    return (lanes[:half] + lanes[-half:], lanes[half:-half]) if lanes[MAX_LANES_LISTED:] else (lanes, [])
 
 
 def departure_verb(lane: Lane) -> str:
@@ -50,12 +65,12 @@ def format_share(lane: Lane) -> str:
     return f"{format_int(round(lane.mean))} ± {format_int(round(2 * lane.sigma))}"
 
 
-def _notable_lanes(group: Group) -> list[Lane]:
+def notable_lanes(group: Group) -> list[Lane]:
     """Return the members that are still subscribed or have received a message."""
     return [lane for lane in group.lanes.values() if lane.count or lane.alive]
 
 
-def format_spread(lanes: Sequence[Lane]) -> str:
+def format_spread(lanes: Sequence[Lane | Row]) -> str:
     """Return the range of the lanes' message counts, e.g. "3 to 9 each" or "5 each"."""
     low, high = min(lane.count for lane in lanes), max(lane.count for lane in lanes)
     return f"{format_int(low)} to {format_int(high)} each" if low < high else f"{format_int(low)} each"
@@ -88,53 +103,14 @@ def describe(state: State) -> tuple[str, str]:
             "No queue group has been observed yet.",
             "A subscription without a queue name gets its own copy of every message.",
         )
-    sentence = _describe_group(state, groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
-    note = join_note(_notes(state, groups))
+    sentence = _describe_group(state, groups[0]) if len(groups) == 1 else describe_groups(state, groups)
+    note = join_note(list_notes(state, groups))
     return sentence, note
-
-
-def describe_simply(state: State) -> tuple[str, str]:
-    """Return the headline and note without statistics. In a replay, the headline describes the step."""
-    groups = list(state.groups.values())
-    if not groups:
-        note = "Its members will appear here when they subscribe, with the messages that each receives."
-        name = f" for {short_name(state.of[0])}" if state.of else ""
-        return (
-            describe(state)
-            if describe_outage(state) or state.unobserved
-            else (f"There is no queue group{name} yet.", note)
-        )
-    sentence, group = describe(state)[0], groups[0]
-    if (
-        len(groups) == 1
-        and not (group.consumer or group.evicted)
-        and group.total > 1
-        and (members := len(_notable_lanes(group))) > 1
-    ):
-        sentence = (
-            f"{members} members of {short_name(group.name)} shared {pluralize(group.total, 'message')}."
-        )
-        shares = format_shares([(lane.label, lane.count) for lane in _notable_lanes(group)], "members")
-        lead = f"{short_name(group.name)} shared {pluralize(group.total, 'message')}"
-        sentence = first_short(f"{lead}: {join_names(shares)}.", sentence)
-        if only := next((lane for lane in group.lanes.values() if lane.count == group.total), None):
-            sentence = f"All {pluralize(group.total, 'message')} went to {short_name(only.label)}."
-        sentence = describe_shares(group) or sentence
-    if lost := sum(each.losses for each in groups):
-        sentence = (
-            f"{format_int(lost)} of {pluralize(sum(each.total for each in groups), 'message')} got lost."
-        )
-    if state.mode != "live":
-        sentence = describe_step(state) or sentence
-    # The step says where the messages came from, which leaves the result's note for the reason.
-    is_step = state.mode != "live" and state.change.kind == "shared"
-    origin = describe_origin(state, group) if is_step and len(groups) == 1 else ""
-    return sentence, join_note([origin, *_notes(state, groups, fairness=False)])
 
 
 def _describe_group(state: State, group: Group) -> str:
     """Return the headline for a single group: how it shared its messages, and whether that was fair."""
-    name, lanes, messages = short_name(group.name), _notable_lanes(group), pluralize(group.total, "message")
+    name, lanes, messages = short_name(group.name), notable_lanes(group), pluralize(group.total, "message")
     if group.consumer:
         return describe_consumer(state, group)
     if group.evicted:
@@ -169,15 +145,7 @@ def _describe_group(state: State, group: Group) -> str:
             return f"{name} handled {messages}, which all went to {short_name(receivers[0])}."
         lead = f"{name} handled {messages}, one member at a time"
         return first_short(f"{lead}: {counts}.", f"{lead}.")
-    verdict = "Too few to assess."
-    if group.fair is False:
-        verdict = "That is unlikely to be random."
-    elif group.fair:
-        verdict = (
-            "That is normal variation."
-            if (group.p or 0) >= P_UNEVEN
-            else "That is uneven, but can happen at random."
-        )
+    verdict = describe_verdict(group)
     return first_short(
         f"{name} split {messages} into {counts}. {verdict}",
         f"{len(lanes)} members of {name} shared {messages}, {format_spread(lanes)}. {verdict}",
@@ -185,7 +153,16 @@ def _describe_group(state: State, group: Group) -> str:
     )
 
 
-def _describe_groups(state: State, groups: list[Group]) -> str:
+def describe_verdict(group: Group) -> str:
+    """Return a sentence on whether randomness explains a group's shares."""
+    if group.p is None:
+        return "Too few to assess."
+    if not group.fair:
+        return "That is unlikely to be random."
+    return "That is normal variation." if group.p >= P_UNEVEN else "That is uneven, but can happen at random."
+
+
+def describe_groups(state: State, groups: list[Group], *, with_names: bool = True) -> str:
     """Return the headline for several groups, which says whether messages were handled more than once."""
     kinds = dict.fromkeys("consumer" if group.consumer else "group" for group in groups)
     lead = f"{spell_number(len(groups)).capitalize()} {' and '.join(f'{kind}s' for kind in kinds)}"
@@ -193,7 +170,11 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
         return f"At least {lead.lower()} have existed; the busiest of the recent ones are shown."
     if len(groups) == len(kinds):
         lead = " and ".join(f"a {kind}" for kind in kinds).capitalize()
-    named = f"{lead}, {join_names([short_name(g.name) for g in groups])}" if len(groups) < 4 else lead
+    named = (
+        f"{lead}, {join_names([short_name(g.name) for g in groups])}"
+        if with_names and len(groups) < 4
+        else lead
+    )
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"{'neither' if len(groups) == 2 else 'none'} has received a message yet."
@@ -213,7 +194,7 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
     return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} received messages.")
 
 
-def _notes(state: State, groups: list[Group], *, fairness: bool = True) -> Iterator[str]:
+def list_notes(state: State, groups: list[Group], *, fairness: bool = True) -> Iterator[str]:
     """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
     consumed = {p for group in groups if group.consumer for p in group_patterns(group)}
     if any(competes(p, consumed) for group in groups if not group.consumer for p in group_patterns(group)):
@@ -375,20 +356,22 @@ def table(state: State) -> Table:
         columns=["group", "member", "messages", "lost", "expected share", "notes"], rows=[], keys=[]
     )
 
+    marks = locate_rows(state)
+
     def add_row(key: str, *cells: str) -> None:
         result.rows.append(list(cells))
-        result.keys.append(key)
+        result.keys.append(marks[key])
 
     groups, other_groups = split_groups(state)
     for group in groups:
-        name, ever = group.name, len(_notable_lanes(group)) + group.evicted
+        name, ever = group.name, len(notable_lanes(group)) + group.evicted
         lost = format_int(group.losses) if group.losses else ""
         members = pluralize(len(group.alive), "member")
         members += f" now, {format_int(ever)} in all" * (ever > len(group.alive))
         add_row(
             f"hull/{name}", name, members, format_int(group.total), lost, "", describe_fairness(state, group)
         )
-        shown, rest = split_lanes(state, group)
+        shown, rest = _split_lanes(state, group)
         for lane in shown:
             share, key = format_share(lane) if lane.var > 0 else "", f"lane/{name}/{lane.label}"
             add_row(
@@ -404,7 +387,15 @@ def table(state: State) -> Table:
             hidden = sum(lane.lost for lane in rest)
             lost = format_int(hidden) if hidden else ""
             total = format_int(sum(lane.count for lane in rest))
-            add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", format_spread(rest))
+            add_row(
+                f"lane/{name}/{rest[0].label}",
+                name,
+                f"{len(rest)} more",
+                total,
+                lost,
+                "",
+                format_spread(rest),
+            )
         if group.evicted:
             lost = format_int(group.evicted_lost) if group.evicted_lost else ""
             earlier = f"{format_int(group.evicted)} earlier"
@@ -412,7 +403,7 @@ def table(state: State) -> Table:
     if other_groups:
         total, label = format_int(sum(g.total for g in other_groups)), f"{len(other_groups)} more"
         add_row(
-            "more-groups",
+            f"hull/{other_groups[0].name}",
             label,
             "",
             total,
@@ -430,7 +421,13 @@ def table(state: State) -> Table:
     if len(lanes) > MAX_PLAIN:
         rest = lanes[MAX_PLAIN:]
         add_row(
-            "more/", "", f"{len(rest)} more", format_int(sum(lane.count for lane in rest)), "", "", "copies"
+            f"plain/{rest[0].label}",
+            "",
+            f"{len(rest)} more",
+            format_int(sum(lane.count for lane in rest)),
+            "",
+            "",
+            "copies",
         )
     return result
 
@@ -475,7 +472,7 @@ def describe_fairness(state: State, group: Group) -> str:
             verdict = "fewer than 1 in 1000 random distributions are this uneven"
         elif group.p < P_UNEVEN:
             verdict = f"about 1 in {1 / group.p:.0f} random distributions is this uneven"
-        parts.append(f"{format_spread(_notable_lanes(group))}, χ² {group.chi2:.0f}: {verdict}")
+        parts.append(f"{format_spread(notable_lanes(group))}, χ² {group.chi2:.0f}: {verdict}")
     if group.missed:
         parts.append(f"{format_int(group.missed)} missed while the group had no members")
     if _count_missing(state, group):
