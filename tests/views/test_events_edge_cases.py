@@ -53,14 +53,15 @@ def test_repeats_and_the_labs_own_clients_are_left_out():
     assert not replay.state.wires and len(replay.state.lives) == 1
 
 
-def test_many_servers_are_counted_and_long_sentences_are_cut():
+def test_many_servers_are_counted_and_long_sentences_list_fewer_names():
     replay = Replay(events).add(*(Conn(client=f"c{n}", place=f"n{n}") for n in range(5)))
     assert entries(replay) == [("client", "connected")] and not mentions(
         format_entry(replay.state.entries[1]), "n4"
     )
     names = [f"frankfurt-rack-{n}" for n in range(7)]
     replay.add(*(Link(a=names[0], b=name, state="cut") for name in names[1:]), after=0.01)
-    assert snapshotted(events.describe(replay.state)[0]).endswith("…")
+    headline = snapshotted(events.describe(replay.state)[0])
+    assert names[2] in headline and names[3] not in headline and "…" not in headline
 
 
 def test_a_vanished_attached_server_and_a_lab_that_is_down():

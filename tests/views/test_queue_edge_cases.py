@@ -62,7 +62,9 @@ def test_losses_of_several_members_are_summed_and_drawn():
     assert mentions(snapshotted(story.words()), 4, "w1", "w2")
     bulk(story, {"w3": 5000}, 1.0, 2.0)
     marks = keyed(check(queue, story.state)).values()
-    assert sorted(mark.state["message"] for mark in marks if mark.message and mark.state["state"] == "lost") == [
+    assert sorted(
+        mark.state["message"] for mark in marks if mark.message and mark.state["state"] == "lost"
+    ) == [
         1,
         2,
         3,

@@ -21,7 +21,9 @@ class Jobs:
 
     def deliver(self, worker, seq, attempt=1):
         self.deliveries += 1
-        self.add(Deliver(stream="S", consumer="c", seq=seq, cseq=self.deliveries, attempt=attempt, client=worker))
+        self.add(
+            Deliver(stream="S", consumer="c", seq=seq, cseq=self.deliveries, attempt=attempt, client=worker)
+        )
 
     def work(self, worker, seq, seconds=0.01, verb="ack", attempt=1):
         self.deliver(worker, seq, attempt)

@@ -8,10 +8,13 @@ import pytest
 
 from natslab.commands.lab.explore import diff
 from natslab.tape.event import Pub, Recv, Server
+from natslab.tape.observations import Story
 from natslab.tape.tape import Tape
 from natslab.tools.explorer.diagram import compare
+from natslab.views import sequence
 from natslab.views.sequence.rows import MAX_ROWS, select_rows
 from natslab.views.sequence.state import MAX_STEPS
+from tests.views.pictures import keyed
 from tests.views.test_sequence import Run
 
 
@@ -66,3 +69,13 @@ def test_run_whose_beginning_is_forgotten_is_not_compared(steps, name):
     other = Run()
     add_traffic(other, "orders", steps)
     assert compare(Tape(), other.state, "baseline").view("sequence").state.other_name == name
+
+
+def test_a_tall_picture_leaves_earlier_experiments_to_the_table():
+    run = Run()
+    add_traffic(run, "earlier", 16)
+    run.state.observed = Story(since=run.state.steps[-1].n)
+    add_traffic(run, "latest", 24)
+    marks, table = keyed(sequence.draw(run.state)), sequence.table(run.state)
+    assert [step.subject for step in run.state.steps if step.key in marks] == ["latest"] * 24
+    assert len(table.rows) == 40 and set(table.keys) <= marks.keys()

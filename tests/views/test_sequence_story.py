@@ -16,7 +16,7 @@ from natslab.views import sequence
 from natslab.views.sequence.exchanges import Exchanges
 from natslab.views.sequence.rows import MAX_ROWS, select_rows
 from natslab.views.sequence.state import MAX_STEPS
-from tests.views.pictures import keyed, simple_marks, snapshotted
+from tests.views.pictures import check_simple, keyed, snapshotted
 from tests.views.test_sequence import Run
 
 IDS = {
@@ -127,7 +127,7 @@ def test_picture_and_text_of_a_story():
     run.compare(fault_free(make_ids("uuid", 8, 2)), f"order {run.ids[2]} was charged twice")
     run.check("killed", "attempt 2")
     snapshotted(sequence.as_text(run.state))
-    assert "difference" in simple_marks(sequence, run.state)
+    assert "difference" in keyed(check_simple(sequence, run.state))
 
 
 @pytest.mark.parametrize(

@@ -16,13 +16,14 @@ Similar events that happen together share an entry. Times appear in the picture,
 
 from natslab.views._faults import keeps_headline
 from natslab.views.events.fold import fold
-from natslab.views.events.picture import SOURCES, TITLE, draw
+from natslab.views.events.picture import FLUID, SOURCES, TITLE, draw
 from natslab.views.events.state import Entry, State, start
 from natslab.views.events.steps import DESCRIBES_STATE, NARRATED, concerns
 from natslab.views.events.summary import describe, table
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "NARRATED",
     "SOURCES",
     "TITLE",

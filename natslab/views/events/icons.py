@@ -55,7 +55,7 @@ def draw_icon(key: str, entry: Entry, x: float, y: float) -> list[Mark]:
             if verb == "term":
                 add_path("M-2.6 -2.6L2.6 2.6M2.6 -2.6L-2.6 2.6", "edge ground round", 1.5, "sign/cross")
             else:
-                pen.label("sign/text", x, y + 4, "!", "t11 w6 on dead middle")
+                pen.label("sign/text", x, y + 4, "!", "t12 w6 on dead middle")
         case "stream" | "consumer" as kind:
             gone = verb in ("deleted", "message deleted", "purged")
             style = "ghost" if gone else "stored edge base-ground"
@@ -66,7 +66,7 @@ def draw_icon(key: str, entry: Entry, x: float, y: float) -> list[Mark]:
             add_path("M-3 -4.5L2 0L-3 4.5", "edge ink round none", 2)
         case "health":
             add_path("M0 -6.5L7 5.5H-7Z", "edge ink base-ground round", 1.5)
-            pen.label("sign/text", x, y + 4, "!", "t11 w6 middle")
+            pen.label("sign/text", x, y + 4, "!", "t12 w6 middle")
         case _:
             text = {"check": "✓", "bet": "?"}.get(verb, "✕")
             pen.label("sign/text", x, y + 4.5, text, "t13 w6 middle")

@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from itertools import groupby
 from typing import NamedTuple
 
 import msgspec
 
 from natslab._util.text import natural_key
+from natslab.drawing import boxes
 from natslab.drawing.pen import Pen, path
-from natslab.drawing.scene import NARROW, WIDTH, Mark
+from natslab.drawing.scene import MARGIN, Mark
 from natslab.drawing.shapes import cross
-from natslab.drawing.text import fit, sanitize_text, text_width
+from natslab.drawing.text import sanitize_text, short_name, text_width
+from natslab.views._placing import place
 from natslab.views.events.state import Entry, State
 
 MAX_LANES = 9
+MIN_WIDE = 700  # width of a scene with the wider columns
+MAX_PITCH, MAX_SHARE = 56.0, 0.4  # of a lane with its name above it: in pixels, and of all in the width
+STAIR = 16.0  # height of each name, if they are too long to stand side by side
 
 
 class Columns(NamedTuple):
@@ -27,15 +34,11 @@ class Columns(NamedTuple):
     end: float  # right edge of the text
 
 
-WIDE, SLIM = (
-    Columns(84.0, 96.0, 118.0, 24.0, 22.0, 876.0),
-    Columns(72.0, 82.0, 93.0, 18.0, 14.0, NARROW - 24.0),
-)
-
-
 def column_positions(state: State) -> Columns:
-    """Return the column positions for the picture's width, wide or narrow."""
-    return WIDE if state.width == WIDTH else SLIM
+    """Return the column positions for the picture's width."""
+    if state.width >= MIN_WIDE:
+        return Columns(84.0, 96.0, 118.0, 24.0, 22.0, state.width - MARGIN)
+    return Columns(76.0, 85.0, 93.0, 14.0, 16.0, state.width - MARGIN)
 
 
 DASHES = {"up": "", "lame duck": "", "frozen": "2 3", "starting": "2 3"}
@@ -45,28 +48,25 @@ class Lane(msgspec.Struct):
     """One server's vertical lane: its name, heading text and centre x."""
 
     name: str
-    text: str
+    text: str  # "" if the names are too long to stand side by side
     x: float
 
 
 def build_lanes(state: State) -> tuple[list[Lane], float]:
     """Return lanes for up to nine current or former servers, by cluster and name, and their right edge."""
     names = sorted(state.server_states, key=lambda n: (state.clusters.get(n, ""), natural_key(n)))[:MAX_LANES]
-    texts = [_local_name(state, n) for n in names]
-    cols = column_positions(state)
-    max_width = 52.0 if cols is WIDE else min(40.0, 140.0 / max(1, len(texts)))
-    width = max([cols.pitch, *(min(text_width(t, "t11") + 8, max_width) for t in texts)])
+    cols, clusters = column_positions(state), Counter(state.clusters.get(name, "") for name in names)
+    needed = [text_width(_local_name(state, name), "t12") + 6 for name in names]
+    if len(clusters.keys() - {""}) > 1:
+        needed += [(text_width(sanitize_text(name), "t12") + 6) / size for name, size in clusters.items()]
+    width = max([cols.pitch, *needed])
+    fits = width <= MAX_PITCH and width * len(names) <= MAX_SHARE * state.width
+    width = width if fits else cols.pitch
     lanes = [
-        Lane(name, _fit_heading(text, width), round(cols.first + width * (i + 0.5), 2))
-        for i, (name, text) in enumerate(zip(names, texts, strict=True))
+        Lane(name, _local_name(state, name) * fits, round(cols.first + width * (i + 0.5), 2))
+        for i, name in enumerate(names)
     ]
     return lanes, cols.first + width * len(lanes)
-
-
-def _fit_heading(text: str, width: float) -> str:
-    """Return `text` shortened to fit a lane of `width` px, or "…" if not even one letter fits."""
-    cut = fit(text, width - 6, "t11")
-    return cut if text_width(cut, "t11") <= width else "…"
 
 
 def _local_name(state: State, name: str) -> str:
@@ -80,22 +80,33 @@ def spans_clusters(state: State, lanes: list[Lane]) -> bool:
     return len({state.clusters.get(lane.name, "") for lane in lanes} - {""}) > 1
 
 
-def draw_headings(state: State, lanes: list[Lane], y: float) -> list[Mark]:
-    """Return the server names above the lanes, with cluster names if there are several clusters."""
-    pen = Pen("lane")
-    groups: dict[str, list[Lane]] = {}
-    for lane in lanes:
-        title = f"Server {sanitize_text(lane.name)}."
-        pen.label(f"{lane.name}/name", lane.x, y, lane.text, "t11 ink2 middle", title=title)
-        groups.setdefault(state.clusters.get(lane.name, ""), []).append(lane)
-    if spans_clusters(state, lanes):
-        for name, group in groups.items():
-            max_width = group[-1].x - group[0].x + column_positions(state).pitch - 4
-            text = fit(name, max_width, "t11")
-            if name and text_width(text, "t11") <= max_width:
-                middle = (group[0].x + group[-1].x) / 2
-                pen.label(f"{name}/cluster", middle, y - 14, text, "t11 ink3 middle")
-    return pen.marks
+def draw_headings(state: State, lanes: list[Lane], top: float) -> tuple[list[Mark], float]:
+    """Return the names of the servers, and of their clusters if there are several, and the y below them.
+
+    Long names form a stair, each with a stem down to its lane.
+    """
+    pen, has_clusters = Pen("lane"), spans_clusters(state, lanes)
+    if lanes and not lanes[0].text:
+        starts = []
+        for lane in lanes:
+            cluster = state.clusters.get(lane.name, "") * has_clusters
+            runs = [(lane.name, "t12 ink2"), (f"  in {cluster}" * bool(cluster), "t12 ink3")]
+            starts.append(top + 3)
+            name = boxes.text(f"lane/{lane.name}/name", runs)
+            top = place(pen, name, lane.x + 5, top, state.width - MARGIN - lane.x - 5)
+        for lane, start in zip(lanes, starts, strict=True):
+            pen.path(f"{lane.name}/stem", f"M{lane.x:g} {start:g}V{top + STAIR + 4:g}", "edge line")
+        return pen.marks, top + STAIR
+    y = top + 12 + STAIR * has_clusters
+    for cluster, group in groupby(lanes, lambda lane: state.clusters.get(lane.name, "")):
+        members = list(group)
+        for lane in members:
+            title = f"Server {sanitize_text(lane.name)}."
+            pen.label(f"{lane.name}/name", lane.x, y, short_name(lane.text), "t12 ink2 middle", title=title)
+        if cluster and has_clusters:
+            middle = (members[0].x + members[-1].x) / 2
+            pen.label(f"{cluster}/cluster", middle, y - STAIR, short_name(cluster), "t12 ink3 middle")
+    return pen.marks, y
 
 
 def draw_lifelines(

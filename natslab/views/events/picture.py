@@ -3,28 +3,31 @@
 from __future__ import annotations
 
 from natslab._util.text import join_names
-from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import Legend, Mark, Scene
-from natslab.drawing.text import fit, isolate, sanitize_text, wrap_runs
+from natslab.drawing import boxes
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import TOP, Legend, Mark, Scene
+from natslab.drawing.text import isolate, sanitize_text, wrap_runs
 from natslab.views._contract import REPORT_SOURCES, blank_scene
+from natslab.views._placing import place
 from natslab.views.events.icons import draw_icon
 from natslab.views.events.lanes import (
-    SLIM,
+    MIN_WIDE,
     Columns,
     build_lanes,
     column_positions,
     draw_headings,
     draw_lane_dots,
     draw_lifelines,
-    spans_clusters,
 )
 from natslab.views.events.state import KINDS, Entry, State
 from natslab.views.events.summary import MAX_ROWS, count_older, describe, entry_key, visible_entries
 from natslab.views.events.text import Run, entry_runs, format_detail, format_sentence, importance_of
 
 TITLE = "Events"
+FLUID = True
 SOURCES = "from servers, clients and links"
 ROW, LINE, GAP_HEIGHT = 24.0, 15.0, 26.0  # row pitch; extra height of a second line, and of an idle gap
+MAX_LINES = 24  # of an entry, which may list several long names
 MIN_GAP = 5.0  # idle seconds that are drawn as a gap
 RELATIVE_WITHIN = 1.0  # seconds; a row this close to the previous one shows a relative time
 
@@ -36,27 +39,26 @@ def draw(state: State) -> Scene:
     scene = blank_scene(
         state, "events", TITLE, REPORT_SOURCES if state.is_attached else SOURCES, *describe(state)
     )
-    scene.width = state.width
     cols = column_positions(state)
     shown = visible_entries(state)
     if not shown:
         if state.of:
             kinds = f"filter by a name or by kind: {', '.join(KINDS.values())}"
-            scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", max_width=cols.end - 24)]
+            sheet = boxes.lay_out(boxes.text("nothing/", kinds, "t12 ink3"), scene.width)
+            scene.marks, scene.height = sheet.marks, sheet.bottom + 8
         return scene
     lanes, left = build_lanes(state)
-    head = 142.0 if spans_clusters(state, lanes) else 128.0
+    pen, x = Pen(), max(left, cols.axis + 8) + cols.gap
+    scope = f"matching {join_names(state.of)}" if state.of else "in total"
+    total = boxes.text("total/", f"{state.count().format('event')} {scope}", "t12 ink3 num", "end")
+    headings, head = draw_headings(state, lanes, TOP)
+    head = max(head, place(pen, total, x, head - 12.7, cols.end - x) - 4.3)
     top = head + 24
-    x = max(left, cols.axis + 8) + cols.gap
-    texts = _wrap_entries(shown, cols, cols.end - x - 20)
+    texts = _wrap_entries(shown, "t13" if state.width >= MIN_WIDE else "t12", cols.end - x - 20)
     rows, gaps, y = _layout_rows(shown, texts, top, bool(count_older(state).n))
     bottom = y + 4
-    pen = Pen()
-    pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
-    pen.add(*draw_headings(state, lanes, head))
-    scope = f"matching {fit(join_names(state.of), 300, 't11')}" if state.of else "in total"
-    total = f"{state.count().format('event')} {scope}"
-    pen.label("total/", cols.end, head, total, "t11 ink3 end num", max_width=cols.end - x - 8)
+    pen.label("head/time", cols.time, head, "time", "t12 ink3 end")
+    pen.add(*headings)
     first, top = top, top - 16
     pen.add(*draw_lifelines(state, lanes, shown, rows, top, bottom))
     pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
@@ -112,7 +114,7 @@ def _draw_gap(key: str, cols: Columns, y: float, seconds: float) -> Mark:
     pen = Pen(key)
     pen.path("ground", f"M{x:g} {y - 11:g}V{y + 11:g}", "edge ground", 9)
     pen.path("zigzag", f"M{zig}", "edge ink3 round none")
-    pen.label("words", cols.time, y + 4, text, "t11 ink3 end")
+    pen.label("words", cols.time, y + 4, text, "t12 ink3 end")
     return pen.group(f"No events for {text}.", state={"seconds": round(seconds, 1)})
 
 
@@ -123,7 +125,7 @@ def _draw_entry(
     pen = Pen(entry_key(entry))
     if entry.kind in ("fault", "check"):  # a user action
         pen.rect("band", x - 10, y - 11, cols.end - x + 10, 22 + LINE * (len(lines) - 1), "panel2 fill", 5)
-    pen.label("time", cols.time, y + 4, time_text, "t11 mono ink3 end")
+    pen.label("time", cols.time, y + 4, time_text, "t12 mono ink3 end")
     pen.path("tick", f"M{cols.axis - 2.5:g} {y:g}H{cols.axis + 2.5:g}", "edge ink3")
     pen.add(*dots, *draw_icon(pen.key, entry, x, y))
     for i, line in enumerate(lines):
@@ -139,31 +141,33 @@ def _draw_entry(
     return pen.group(f"{format_sentence(entry)}{guess}", state=details)
 
 
-def _wrap_entries(shown: list[Entry], cols: Columns, width: float) -> list[Lines]:
-    """Return each entry's text, shortened to `width` pixels.
+def _wrap_entries(shown: list[Entry], font: str, width: float) -> list[Lines]:
+    """Return each entry's text on lines of `width` pixels.
 
-    In a narrow picture, the newest entries may take a second line, as far as the height of MAX_ROWS allows.
+    The details of the newest entries may take further lines, as far as the height of MAX_ROWS allows. Those
+    of older entries are then left to their tooltips and the table.
     """
-    spare = max(1, (MAX_ROWS - len(shown)) * ROW // LINE) if cols is SLIM else 0
-    texts = []
+    spare, texts = max(1, (MAX_ROWS - len(shown)) * ROW // LINE), []
     for entry in reversed(shown):
-        texts.append(wrap_runs(_styled_runs(entry, cols), width, 2 if spare else 1))
+        runs = _styled_runs(entry, font)
+        extra = "refused" if entry.verb == "refused" else isolate(sanitize_text(format_detail(entry)))
+        lines = wrap_runs(runs, width, MAX_LINES)
+        whole = wrap_runs([*runs, (f"  {extra}", "t12 ink3")], width, MAX_LINES) if extra else lines
+        texts.append(whole if spare > 0 or len(whole) == len(lines) or extra == "refused" else lines)
         spare -= len(texts[-1]) - 1
     return texts[::-1]
 
 
-def _styled_runs(entry: Entry, cols: Columns) -> list[Run]:
-    """Return an entry's text, followed by its detail, as runs with their sizes and colours."""
+def _styled_runs(entry: Entry, font: str) -> list[Run]:
+    """Return an entry's text as runs with their sizes and colours."""
     ink = "" if importance_of(entry) else " ink2"
     guess: list[Run] = [("≈ ", "")] if entry.is_inferred else []
     runs = []
     for text, classes in [*guess, *entry_runs(entry)]:
-        size = "t12" if "mono" in classes or cols is SLIM else "t13"
+        size = "t12" if "mono" in classes else font
         runs.append(
             (isolate(sanitize_text(text)), f"{size} {classes}{ink if 'w6' not in classes else ''}".strip())
         )
-    if extra := "refused" if entry.verb == "refused" else format_detail(entry):
-        runs.append((f"  {isolate(sanitize_text(extra))}", "t12 ink3"))
     return runs
 
 

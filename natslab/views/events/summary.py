@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from natslab._util.text import join_names
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name
 from natslab.views._contract import Table, describe_outage
@@ -50,9 +52,9 @@ def describe(state: State) -> tuple[str, str]:
             "Events for servers, clients, streams and faults appear here as they happen.",
         )
     notable = [e for e in shown if importance_of(e)] or shown
-    headline = format_sentence(notable[-1])
-    if len(headline) > SENTENCE:
-        headline = f"{headline[: SENTENCE - 2].rstrip()}…"
+    headline = format_sentence(entry := notable[-1])
+    if len(headline) > SENTENCE and entry.items[3:]:  # its row has the other names
+        headline = format_sentence(replace(entry, items=entry.items[:2], more=entry.affected.n - 2))
     if state.is_attached:
         return headline, POLLING_NOTE
     return headline, _describe_cause(notable[-1]) or _describe_counts(state)

@@ -9,7 +9,7 @@ For assertions in a notebook, `case_of(state)` returns what the picture shows:
 
 from natslab.views._faults import keeps_headline
 from natslab.views.journey.diagnosis import case_of
-from natslab.views.journey.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.journey.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.journey.state import State, fold, start
 from natslab.views.journey.summary import concerns, describe, step, table
 
@@ -17,6 +17,7 @@ DESCRIBES_STATE = False
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "SIMPLE",
     "SOURCES",
     "TITLE",

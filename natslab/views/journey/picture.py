@@ -5,12 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from natslab._util.text import command
-from natslab.drawing import glyphs
+from natslab.drawing import boxes, glyphs
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import WIDTH, Action, Legend, Scene
+from natslab.drawing.scene import NARROW, WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import px, translate_path
-from natslab.drawing.text import sanitize_text, short_name, text_width, wrap_runs
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import blank_scene
+from natslab.views._placing import place
 from natslab.views._rows import draw_omission
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of
@@ -20,6 +21,7 @@ from natslab.views.journey.summary import finding_of, summarize
 
 TITLE = "Journey"
 SOURCES = "from the servers' message traces"
+FLUID = True
 SIMPLE = True  # the possible causes are drawn only for the server that lost the message
 
 DOT_PITCH = 24  # px between the dots of recent messages
@@ -30,7 +32,6 @@ def draw(state: State) -> Scene:
     case = case_of(state)
     sources = SOURCES if case is None or case.traced else "from the lab's clients"
     scene = blank_scene(state, "journey", TITLE, sources, *summarize(state, case))
-    scene.width = state.width
     if case is None:
         return scene
     pen, plan = Pen(), plan_columns(case, state.width)
@@ -41,8 +42,9 @@ def draw(state: State) -> Scene:
         if case.loss is not None:
             y = _draw_loss_card(pen, case.loss, plan, y)
     elif case.loss is not None and (column := case.column(case.loss.server)):
-        alone = replace(plan, columns=[column], x={column.server: 214}, pitch=plan.width - 214)
-        y = _draw_findings(pen, case, alone, y, beside=True) - 10
+        x = 214 if plan.width >= NARROW else 52
+        alone = replace(plan, columns=[column], x={column.server: x}, pitch=plan.width - x)
+        y = _draw_findings(pen, case, alone, y, beside=plan.width >= NARROW) - 10
     scene.height = y + 10
     scene.marks, scene.legend = pen.marks, _build_legend(case) if state.detail else []
     if not state.detail:
@@ -58,17 +60,16 @@ def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float, *, beside: bool) 
     """
     pen.path("suspects/line", f"M24 {y + 0.5:g}H{plan.right}", "edge hair")
     if beside:
-        pen.label("suspects/head", 24, y + 21, "possible cause", "t11 ink3")
-    for server, x in plan.x.items():
-        pen.label(f"suspects/head/{server}", x - 6, y + 21, server, "t11 ink3", max_width=plan.pitch - 20)
-    y += 48
+        pen.label("suspects/head", 24, y + 21, "possible cause", "t12 ink3")
+    names = {x: boxes.text(f"suspects/head/{server}", server, "t12 ink3") for server, x in plan.x.items()}
+    y = max(place(pen, name, x - 6, y + 8, plan.pitch - 20) for x, name in names.items()) + 23
     for suspect, (question, source) in SUSPECTS.items():
         pen.label(f"suspect/{suspect}", 24, y - 2, question, "t13 w6")
         if beside:
-            pen.label(f"suspect/{suspect}/source", 24, y + 13, source, "t11 ink3")
+            pen.label(f"suspect/{suspect}/source", 24, y + 13, source, "t12 ink3")
         else:
             y += 22
-        previous, text_end = None, 0.0
+        previous, text_end, height = None, 0.0, 19.0
         for column in plan.columns:
             finding = finding_of(case, column, suspect)
             cell = Pen(f"finding/{column.server}/{suspect}")
@@ -78,10 +79,11 @@ def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float, *, beside: bool) 
                 cell.path("thread", f"M{px(min(-12, text_end - plan.pitch))} 0.5H-12", "edge line")
                 text_end = 12
             else:
-                previous, text_end = finding, _draw_finding_text(cell, finding, plan.pitch - 38) + 8
+                end, bottom = _draw_finding_text(cell, finding, plan.pitch - 38)
+                previous, text_end, height = finding, end + 8, max(height, bottom)
             title = sanitize_text(f"{column.server}, {question} {finding.words} {finding.evidence}".strip())
             pen.add(cell.group(f"{title}.", x=plan.x[column.server], y=y, state={"verdict": finding.verdict}))
-        y += 42
+        y += height + 23
     return y - 14
 
 
@@ -96,27 +98,27 @@ def _draw_verdict(pen: Pen, finding: Finding) -> None:
         pen.path("dash", "M-4 0H4", "edge ink3 round", 1.5)
 
 
-def _draw_finding_text(pen: Pen, finding: Finding, max_width: float) -> float:
-    """Draw a finding's text and evidence beside its symbol, and return the x at which the text ends."""
+def _draw_finding_text(pen: Pen, finding: Finding, width: float) -> tuple[float, float]:
+    """Draw a finding's text and evidence beside its symbol; return the x and the y at which they end."""
     classes = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[finding.verdict]
-    pen.label("words", 20, -2 if finding.evidence else 4, finding.words, classes, max_width=max_width)
-    if finding.evidence:
-        pen.label("evidence", 20, 13, finding.evidence, "t11 mono ink2", max_width=max_width)
-    return 20 + min(max_width, text_width(finding.words, classes))
+    evidence = boxes.text(f"{pen.key}/evidence", finding.evidence, "t12 mono ink2")
+    texts = boxes.stack(boxes.text(f"{pen.key}/words", finding.words, classes), evidence, gap=-1)
+    bottom = place(pen, texts, 20, -15 if finding.evidence else -9, width)
+    return 20 + texts(width).width, bottom
 
 
 def _draw_loss_card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
     """Draw a card with a loss's evidence and advice, pointing at its server, and return the y below it."""
-    max_width, server = plan.right - 24 - 36, short_name(loss.server)
-    evidence = wrap_runs([(sanitize_text(loss.evidence), "t12 mono" if loss.quoted else "t13")], max_width, 3)
-    lines = [line for line in (*evidence, *wrap_runs([(loss.advice, "t12 ink2")], max_width, 2)) if line]
-    card, height = Pen("loss"), 42 + 21 * len(lines)
-    card.rect("box", 24, 0, plan.right - 24, height, "edge line base-raised", 10)
-    card.path("tip", translate_path("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
+    card, server = Pen("loss"), short_name(loss.server)
     head = f"Error reported by {server}" if loss.quoted else f"What happened on {server}"
-    card.label("head", 42, 26, head, "t14 w6")
-    for i, line in enumerate(lines):
-        card.label(f"line{i}", 42, 48 + 21 * i, line)
+    content = boxes.stack(
+        boxes.text("loss/head", head, "t14 w6"),
+        boxes.text("loss/evidence", loss.evidence, "t12 mono" if loss.quoted else "t13"),
+        boxes.text("loss/advice", loss.advice, "t12 ink2"),
+    )
+    box = boxes.panel("loss/box", content, "edge line base-raised", padding=(18, 12))
+    height = place(card, box, 24, 0, plan.right - 24)
+    card.path("tip", translate_path("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
     pen.add(card.group(sanitize_text(loss.evidence), y=top + 8))
     return top + height + 14
 
@@ -126,7 +128,7 @@ def _draw_recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> fl
     if all(message.id == case.id for message in state.messages):
         return y
     y, left = y + 18, 214 if plan.width == WIDTH else 150
-    pen.label("recent", 24, y + 4, "recent traces", "t11 ink3")
+    pen.label("recent", 24, y + 4, "recent traces", "t12 ink3")
     for i, message in enumerate(state.messages[-((plan.right - left) // DOT_PITCH) :]):
         dot = Pen(f"msg/{message.id}")
         # the renderer itself rings the selected mark

@@ -6,17 +6,19 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from natslab._util.text import format_wait, natural_key, pluralize
-from natslab.drawing import glyphs
+from natslab.drawing import boxes, glyphs
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import WIDTH
+from natslab.drawing.scene import MARGIN, NARROW, WIDTH
 from natslab.drawing.shapes import points_path
-from natslab.drawing.text import fit, sanitize_text, text_width
+from natslab.drawing.text import sanitize_text, short_name, text_width
+from natslab.views._placing import place
 from natslab.views.journey.case import Case, Column, Listener
 from natslab.views.journey.state import State
 
 R = 20  # radius of a server
 LANE = 22  # px between links that pass over other servers
-ROW, MAX_LISTENERS = 36, 4  # listener pitch; listeners drawn per server
+MAX_LISTENERS = 4  # drawn per server
+MAX_INSIDE = 68  # width of a name that fits into its server's disc; a longer one is below it
 
 
 @dataclass
@@ -32,7 +34,9 @@ class Plan:
 
 def plan_columns(case: Case, width: int) -> Plan:
     """Return the layout; if not all servers fit, keep the first and those on the path to a loss."""
-    left, limit = (214, 4) if width == WIDTH else (52, 3)
+    left, limit = (214, 4) if width == WIDTH else (52, 3 if width >= NARROW else 2)
+    subject_lines = text_width(sanitize_text(case.subject), "t12 mono") / ((width - left) / limit - 38)
+    limit -= subject_lines > boxes.MAX_LINES - 2  # each column may have to show the subject whole
     wanted = [case.columns[0].server]
     unreported = [c.server for c in case.columns if c.status != "told"]
     for server in (*(loss.server for loss in case.losses), *unreported, *(c.server for c in case.columns)):
@@ -49,26 +53,30 @@ def plan_columns(case: Case, width: int) -> Plan:
 
 def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> float:
     """Draw the publisher, servers, links and listeners from `top` down, and return the y below them."""
-    wide, first = plan.width == WIDTH, plan.x[plan.columns[0].server]
+    first, publisher = plan.x[plan.columns[0].server], Pen(f"pub/{case.publisher}")
     joined = [c for c in plan.columns if c.parent and c.parent in plan.x]
     over = [c for c in joined if plan.x[c.server] - plan.x[c.parent] > plan.pitch]
-    top += 0 if wide else 40
-    y = top + 44 + LANE * len(over)
+    name = boxes.text(f"{publisher.key}/name", case.publisher, "t14 w6")
+    names = boxes.stack(name, boxes.text(f"{publisher.key}/subject", case.subject, "t12 mono ink2"), gap=-1)
+    is_beside = plan.width == WIDTH and names(plan.width).width <= 118
+    start: tuple[float, float] = first, top + 10
+    if not is_beside:
+        top = place(publisher, names, first + 16, top, plan.right - first - 16) + 6
+    hulls = []
     for cluster, group in groupby(plan.columns, lambda c: state.clusters.get(c.server, "")):
-        xs = [plan.x[c.server] for c in group]
-        if cluster and xs[1:]:
-            span, height = xs[-1] - xs[0] + 84, y + 32 - top
-            pen.rect(f"hull/{xs[0]}", xs[0] - 42, top, span, height, "edge hair base-floor", 12)
-            pen.label(
-                f"hull/{xs[0]}/name", xs[0] + 12, top + 16, f"cluster {cluster}", "t11 ink3", max_width=140
+        if cluster and (xs := [plan.x[c.server] for c in group])[1:]:
+            hulls.append(
+                (xs[0], xs[-1] - xs[0], boxes.text(f"hull/{xs[0]}/name", f"cluster {cluster}", "t12 ink3"))
             )
-
-    publisher = Pen(f"pub/{case.publisher}")
-    start, text_x, max_width = ((150.0, y), 24.0, 118) if wide else ((first, top - 26), first + 16, 380)
+    y = top + 27 + max((name(span + 24).height for _, span, name in hulls), default=0) + LANE * len(over)
+    for x, span, name in hulls:
+        pen.rect(f"hull/{x}", x - 42, top, span + 84, y + 32 - top, "edge hair base-floor", 12)
+        place(pen, name, x + 12, top + 3, span + 24)
+    if is_beside:
+        start = 150.0, y
+        place(publisher, names, MARGIN, y - 18, 118)
     publisher.path("way", points_path([start, (first, y)]), "way edge flight", 3)
     publisher.add(glyphs.port(f"{publisher.key}/port", *start))
-    publisher.label("name", text_x, start[1] - 3, case.publisher, "t14 w6", max_width=max_width)
-    publisher.label("subject", text_x, start[1] + 13, case.subject, "t11 mono ink2", max_width=max_width)
     pen.add(publisher.group(sanitize_text(f"{case.publisher} published to {case.subject}.")))
 
     for column in sorted(joined, key=lambda c: c.status == "told"):
@@ -78,10 +86,10 @@ def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> flo
         _draw_server(pen, column, plan.x[column.server], y)
     if rest := [c for c in case.columns if c.server not in plan.x]:
         pen.label(
-            "more", 24, bottom + 4, f"and {pluralize(len(rest), 'more server')} (see the table)", "t11 ink3"
+            "more", 24, bottom + 4, f"and {pluralize(len(rest), 'more server')} (see the table)", "t12 ink3"
         )
         for i, column in enumerate(rest):
-            x = 244 + i * min(14, 200 / len(rest))
+            x = 270 + i * min(14, (plan.right - 270) / len(rest))
             pen.circle(
                 f"srv/{column.server}",
                 x,
@@ -94,20 +102,19 @@ def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> flo
     return bottom
 
 
+def _fits_disc(column: Column) -> bool:
+    return text_width(sanitize_text(column.server), "t12 w6") <= MAX_INSIDE
+
+
 def _draw_server(pen: Pen, column: Column, x: float, y: float) -> None:
     """Draw a server's named disc at (x, y), dashed if it sent no trace or never got the message."""
     disc, reported = Pen(f"srv/{column.server}"), column.status == "told"
-    classes = f"{'t13' if len(column.server) < 4 else 't11'} w6 middle"
-    half = max(R, min(36, text_width(column.server, classes) / 2 + 5))
+    name = short_name(column.server) if _fits_disc(column) else "server"
+    classes = f"{'t13' if len(name) < 4 else 't12'} {'w6' if _fits_disc(column) else 'ink2'} middle"
+    half = max(R, text_width(name, classes) / 2 + 5)
     edge = "edge ink base-ground" if reported else "edge ink3 base-ground dash"
     disc.rect("disc", -half, -R, 2 * half, 2 * R, edge, R, width=2 if reported else 1.25)
-    disc.label(
-        "name",
-        0,
-        4.5,
-        fit(column.server, 2 * half - 4, classes, 3),
-        classes if reported else f"{classes} ink3",
-    )
+    disc.label("name", 0, 4.5, name, classes if reported else f"{classes} ink3")
     tooltips = {
         "told": "received the message",
         "silent": "has not sent a trace",
@@ -128,9 +135,9 @@ def _draw_link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> N
         link.path("line", d, "way edge flight", 3, dash="" if column.status == "told" else "2 6")
         took = f"+{format_wait(round(column.after * 1e9))}" if column.status == "told" else ""
         if lane == y:
-            link.label("via", middle, y + 17, column.via, "t11 ink3 middle")
+            link.label("via", middle, y + 17, column.via, "t12 ink3 middle")
         text = took if lane == y else f"{column.via} {took}"
-        link.label("took", middle, lane - 7, text, "t11 ink2 num middle")
+        link.label("took", middle, lane - 7, text, "t12 ink2 num middle")
     pen.add(link.group(sanitize_text(f"The {column.via or 'link'} from {column.parent} to {column.server}.")))
 
 
@@ -144,11 +151,13 @@ def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float
         rows.append(Listener("", "lost", "lost here"))
     rows.sort(key=lambda entry: (entry.fate != "lost", entry.fate == "passed", natural_key(entry.name)))
     hidden = rows[MAX_LISTENERS - 1 :] if rows[MAX_LISTENERS:] else []
-    x, max_width = plan.x[column.server], plan.pitch - 62
-    bottom = top + 58 + ROW * (len(rows) - len(hidden))
-    # thick lines are drawn last
-    for i, entry in reversed(list(enumerate(rows[: len(rows) - len(hidden)]))):
-        row, y = Pen(f"listener/{column.server}/{i}"), top + 58 + ROW * i
+    x, y, key = plan.x[column.server], top + 58, f"listener/{column.server}"
+    width, marks = plan.pitch - (24 if column is plan.columns[-1] else 10), len(pen.marks)
+    if not _fits_disc(column):
+        name = boxes.text(f"srv/{column.server}/caption", column.server, "t12 w6")
+        y = place(pen, name, x + 10, top + 35, width - 10) + 20
+    for i, entry in enumerate(rows[: len(rows) - len(hidden)]):
+        row = Pen(f"{key}/{i}")
         got, passed = entry.fate in ("delivered", "stored"), entry.fate == "passed"
         d = points_path([(x, top + R), (x, y), (x + (20 if entry.fate == "lost" else 40), y)], 8)
         row.path("way", d, "way edge line" if passed else "way edge flight", 1 if passed else 3)
@@ -160,13 +169,19 @@ def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float
             row.circle("copy", x + 21, y, 7, "fill flight halo")
         if entry.name:
             row.add(glyphs.port(f"{row.key}/port", x + 40, y, got))
-            row.label(
-                "name", x + 52, y - 1, entry.name, "t13 ink2" if passed else "t13 w6", max_width=max_width
-            )
-            row.label("words", x + 52, y + 13, entry.words, "t11 ink2", max_width=max_width)
+            name = boxes.text(f"{row.key}/name", entry.name, "t13 ink2" if passed else "t13 w6")
+            texts = boxes.stack(name, boxes.text(f"{row.key}/words", entry.words, "t12 ink2"), gap=-3)
+            if name(width - 52).height > 40:  # more than two lines beside the port, so it goes below
+                y = place(row, texts, x + 12, y + 9, width - 12) + 19
+            else:
+                y = place(row, texts, x + 52, y - 14, width - 52) + 19
         else:
-            row.label("words", x + 38, y + 4, entry.words, "t12 w6", max_width=max_width + 14)
-        pen.add(row.group(sanitize_text(f"{entry.name or column.server}: {entry.words}.")))
+            y = (
+                place(row, boxes.text(f"{row.key}/words", entry.words, "t12 w6"), x + 38, y - 9, width - 38)
+                + 26
+            )
+        # The thick lines of the first rows are drawn last.
+        pen.marks.insert(marks, row.group(sanitize_text(f"{entry.name or column.server}: {entry.words}.")))
     if hidden:
-        pen.label(f"listener/{column.server}/more", x + 52, bottom - 2, f"{len(hidden)} more", "t11 ink3")
-    return bottom + (12 if hidden else -8)
+        pen.label(f"{key}/more", x + 52, y - 2, f"{len(hidden)} more", "t12 ink3")
+    return y + (12 if hidden else -8)

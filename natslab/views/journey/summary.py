@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, join_names, spell_number
-from natslab.drawing.text import join_note, sanitize_text, short_name, shorten
+from natslab.drawing.text import join_note, sanitize_text, short_name
 from natslab.tape.observations import Observation
 from natslab.tape.subject import example
 from natslab.views._contract import Table, describe_outage
@@ -58,7 +58,7 @@ def summarize(state: State, case: Case | None) -> tuple[str, str]:
         notes.append(f"The publisher {case.publisher_outcome}.")
     if not case.traced:
         notes.append("Messages captured by a stream or sent by another user are not traced.")
-    return shorten(sentence, 850, "t16 w5"), join_note(notes)
+    return sentence, join_note(notes)
 
 
 def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:

@@ -21,13 +21,14 @@ Only the scene shows times. The headline and the table omit them, so that two ru
 """
 
 from natslab.views._faults import keeps_headline
-from natslab.views.requests.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.requests.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.requests.state import Leg, Reply, Request, State, fold, start
 from natslab.views.requests.summary import concerns, describe, step, table
 
 NARRATED = True
 
 __all__ = [
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",

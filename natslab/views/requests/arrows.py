@@ -5,12 +5,19 @@ from __future__ import annotations
 from natslab.drawing.layout import Box, Point, crosses, overlaps_any
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
-from natslab.drawing.text import fit, short_name, text_width
+from natslab.drawing.text import short_name, text_width
 from natslab.views.requests.glyphs import draw_bar, draw_line, draw_outcome
 from natslab.views.requests.lifelines import Lifelines
 from natslab.views.requests.plan import Band
 from natslab.views.requests.state import Request
 from natslab.views.requests.summary import format_latency, latency_of
+
+CLEARANCE = 6.0  # between a label and an arrow, for the dot that travels along it
+
+
+def _choose_fitting(width: float, font: str, *texts: str) -> str:
+    """Return the first text that fits this width, or else the last. The scene has each name elsewhere."""
+    return next((text for text in texts if text_width(text, font) <= width), texts[-1])
 
 
 class Arrows:
@@ -60,10 +67,15 @@ class Arrows:
             y = nodes["end"].y + 0.5
             title, right = (
                 f"The request times out after {format_latency(r.deadline)}.",
-                self.lines.at.end - 24,
+                self.lines.width - 24,
             )
             over.add(draw_line(f"{key}/deadline", (x0 + 10, y), (right, y), "edge ink3 dash", title=title))
-            text = f"timeout: {fit(r.requester, 100, 't12')} stops waiting"
+            text = _choose_fitting(
+                min(230, right - x0 - 18),
+                "t12",
+                f"timeout: {short_name(r.requester)} stops waiting",
+                "timeout",
+            )
             texts.label(f"{key}/deadline/words", x0 + 18, y - 6.5, text, "t12 ink2 halo")
             self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(text, "t12"), y - 4))
         ends = [(nodes[a], nodes[b]) for a, b in band.hops]
@@ -119,23 +131,24 @@ class Arrows:
         return marks
 
     def crosses_arrow(self, box: Box) -> bool:
-        """Return whether an arrow of the request being drawn passes through `box`."""
-        return any(crosses(a, b, box) for a, b in self.segments)
+        """Return whether an arrow of the request being drawn passes through `box`, or close to it."""
+        wider = (box[0], box[1] - CLEARANCE + 1, box[2], box[3] + CLEARANCE - 1)
+        return any(crosses(a, b, wider) for a, b in self.segments)
 
     def place_side_label(self, key: str, x: float, y: float, text: str) -> list[Mark]:
         """Return a list with a label beside the lifeline at `x`, and append its box to `taken`.
 
         Return [] if it fits on neither side.
         """
-        size = text_width(text, "t11")
-        for dy in (0, 14, -14, 21):
+        size = text_width(text, "t12")
+        for dy in (0, 18, -18, 25):
             for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
                 box = (left, y + dy - 9, left + size, y + dy + 3)
                 struck = self.crosses_arrow(box)
-                if not struck and not overlaps_any(box, self.taken) and box[2] <= self.lines.at.end - 20:
+                if not struck and not overlaps_any(box, self.taken) and box[2] <= self.lines.width - 20:
                     self.taken.append(box)
                     at = left + size if anchor else left
-                    return [label(key, at, y + dy, text, f"t11 ink2{anchor} halo")]
+                    return [label(key, at, y + dy, text, f"t12 ink2{anchor} halo")]
         return []
 
     def draw_arrow(self, band: Band, a: str, b: str, texts: Pen) -> list[Mark]:
@@ -162,29 +175,33 @@ class Arrows:
         title = f"{sender} to {receiver}, {format_latency(max(0.0, q.t - p.t))}."
         nearest = max(line_x for (role, _), line_x in self.lines.places.items() if role == "requester")
         middle = (nearest + self.x(r, "server")) / 2
+        room = self.x(r, "server") - nearest - 22
         if a == "ask":
-            text = fit(r.subject, self.x(r, "server") - nearest - 22, "mono t11")
-            baseline = self.baseline_above((x, y), (to, q.y), middle - text_width(text, "mono t11") / 2)
-            texts.add(*self.arrow_label(key, middle, (baseline, baseline + 24), text, "mono t11"))
+            text = _choose_fitting(room, "mono t12", short_name(r.subject), "request")
+            font = "mono t12" if text == short_name(r.subject) else "t12"
+            baseline = self.baseline_above((x, y), (to, q.y), middle - text_width(text, font) / 2)
+            texts.add(*self.arrow_label(key, middle, (baseline,), text, font))
         elif b == "refused":
-            texts.label(f"{key}/words", middle, q.y + 15, "503 No Responders", "t11 ink2 middle")
-            sender, right = fit(self.lines.server, 70, "t12"), x + 16
-            texts.label(f"{key}/why", right, y - 4, "no subscribers,", "t12 ink2 halo")
-            texts.label(f"{key}/so", right, y + 13, f"so {sender} itself replies", "t12 ink2 halo")
+            text = _choose_fitting(room + 12, "t12", "503 No Responders", "503")
+            texts.label(f"{key}/words", middle + 4, q.y + 18, text, "t12 ink2 middle")
+            replies = f"so {short_name(self.lines.server)} itself replies", "so it replies itself", ""
+            for name, dy, options in (("why", -4, ("no subscribers,", "")), ("so", 13, replies)):
+                if text := _choose_fitting(min(190, self.lines.width - x - 20), "t12", *options):
+                    texts.label(f"{key}/{name}", x + 16, y + dy, text, "t12 ink2 halo")
         elif a.startswith("back "):
             text = {"late": "late, discarded", "discarded": "discarded"}.get(fate, "reply")
             if text == "reply" and not self.lines.detail:
-                text = fit(f"to {r.inbox}", self.x(r, "server") - nearest - 22, "t11")
-            half = text_width(text, "t11") / 2
+                text = _choose_fitting(room, "t12", f"to {short_name(r.inbox)}", "to the inbox", "reply")
+            half = text_width(text, "t12") / 2
             above = self.baseline_above((x, y), (to, q.y), middle + half)
-            below = self.baseline_above((x, y), (to, q.y), middle - half) + 17
+            below = self.baseline_above((x, y), (to, q.y), middle - half) + 26
             # Between close replies there is no label; the sign at the arrow's head still shows the outcome.
             clear = tuple(
                 baseline
                 for baseline in (above, below)
                 if not self.crosses_arrow((middle - half, baseline - 9, middle + half, baseline + 3))
             )
-            texts.add(*self.arrow_label(key, middle, clear, text, "t11"))
+            texts.add(*self.arrow_label(key, middle, clear, text, "t12"))
         classes = f"edge {colour} round"
         return [draw_line(key, (x, y), tip, classes, width=2.5, arrow=True, title=title, message=r.id)]
 
@@ -206,7 +223,7 @@ class Arrows:
     @staticmethod
     def baseline_above(a: Point, b: Point, x: float) -> float:
         """Return the baseline y that puts a label just above the line from `a` to `b`, measured at `x`."""
-        return round(a[1] + (b[1] - a[1]) * (x - a[0]) / (b[0] - a[0]) - 5, 2)
+        return round(a[1] + (b[1] - a[1]) * (x - a[0]) / (b[0] - a[0]) - CLEARANCE - 3, 2)
 
     def draw_outcomes(self, band: Band, texts: Pen) -> list[Mark]:
         """Return the start dot and outcome icons on the requester's lifeline; add their times to `texts`."""
@@ -230,7 +247,7 @@ class Arrows:
             if node.label:
                 text = "0 ms" if name == "ask" else took if name == "end" else format_latency(node.t - r.t)
                 ink = "w6" if strong else "ink3"
-                texts.label(f"{pen.key}/{name}/time", x - 18, node.y + 4, text, f"t11 {ink} end halo")
+                texts.label(f"{pen.key}/{name}/time", x - 18, node.y + 4, text, f"t12 {ink} end halo")
         return pen.marks
 
     def draw_gap(self, key: str, y: float, seconds: float, request: Request) -> list[Mark]:
@@ -255,11 +272,11 @@ class Arrows:
                 torn.path(f"{role}/{name}/ground", f"M{upper}L{lower_reversed}Z", "ground fill")
                 torn.path(f"{role}/{name}", f"M{upper}M{lower}", "edge line round none")
         icon_width = 0 if seconds < 0 else 11
-        size = text_width(text, "t11") + 20 + icon_width
+        size = text_width(text, "t12") + 20 + icon_width
         left = x0 - size / 2
         pen = Pen(key)
         pen.rect("box", left, y - 10.5, size, 21, "edge line base-ground", 10.5)
-        pen.label("words", left + 10 + icon_width, y + 4, text, "t11 ink2")
+        pen.label("words", left + 10 + icon_width, y + 4, text, "t12 ink2")
         if icon_width:
             zig_zag = "L".join(f"{left + 9 + 5 * (i % 2):.1f} {y - 5 + 2.5 * i:g}" for i in range(5))
             pen.path("zigzag", f"M{zig_zag}", "edge ink3 round none")

@@ -6,23 +6,26 @@ from collections import Counter
 from typing import Any
 
 from natslab._util.text import command, pluralize
-from natslab.drawing.glyphs import port
+from natslab.drawing import boxes
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text
-from natslab.drawing.text import fit, short_name, text_width
+from natslab.drawing.scene import MARGIN, RECENTLY, TOP, Action, Flight, Group, Legend, Mark, Scene
+from natslab.drawing.shapes import path_points
+from natslab.drawing.text import short_name
 from natslab.views._contract import blank_scene
+from natslab.views._placing import place
 from natslab.views.requests.arrows import Arrows
 from natslab.views.requests.counters import build_chart
 from natslab.views.requests.glyphs import draw_line, draw_outcome
-from natslab.views.requests.lifelines import SLIM, Lifelines
+from natslab.views.requests.lifelines import Lifelines
 from natslab.views.requests.plan import SILENCE, Band, build_band, layout_band, split_requests
 from natslab.views.requests.state import Request, State
 from natslab.views.requests.summary import describe, describe_outcome, timed_headline
 
 TITLE = "Requests"
 SOURCES = "from the lab's clients and message traces"
+FLUID = True
 SIMPLE = True  # only the newest request is drawn
-REASON_WIDTH = 188.0  # pixels for the text on the left
+REASON_WIDTH = 236  # pixels for the outcomes on the left of a wide scene
 
 
 def draw(state: State) -> Scene:
@@ -30,10 +33,9 @@ def draw(state: State) -> Scene:
     if state.is_attached:
         return build_chart(state).to_scene(state, "requests", TITLE)
     scene = blank_scene(state, "requests", TITLE, SOURCES, timed_headline(state), describe(state)[1])
-    scene.width, scene.controls = state.width, _controls(state)
+    scene.controls = _controls(state)
     if state.total:
         canvas = _Canvas(state)
-        scene.width = canvas.lines.at.end
         scene.marks, scene.height = canvas.draw(), canvas.bottom
         scene.flights, scene.legend = canvas.flights(), canvas.legend() if state.detail else []
     return scene
@@ -45,21 +47,12 @@ def _controls(state: State) -> list[Action]:
     return [Action(command("nats request", s, ""), f"Request {short_name(s)}") for s in [*subjects][:3]]
 
 
-def _wrap(text: str, max_width: float, classes: str) -> list[str]:
-    """Wrap text into at most two lines of `max_width` pixels; a colon also ends the first line.
-
-    What does not fit is shortened with an ellipsis.
-    """
-    lines = [""]
-    for word in text.split(" "):
-        longer = f"{lines[-1]} {word}".strip()
-        if (text_width(longer, classes) <= max_width and not lines[-1].endswith(":")) or not lines[-1]:
-            lines[-1] = longer
-        else:
-            lines.append(word)
-    if len(lines) > 2:
-        lines = [lines[0], " ".join(lines[1:])]
-    return [fit(line, max_width, classes) for line in lines]
+def _add_sign(key: str, outcome: str, element: boxes.Element) -> boxes.Element:
+    """Return an element after the icon of an outcome."""
+    sign = boxes.figure(18, lambda at: draw_outcome(key, outcome, at.left + 8, at.y))
+    return lambda room: boxes.row(
+        (sign, 16), (element, element(room - 22).width + 0.1), gap=5.9, align="start"
+    )(room)
 
 
 class _Canvas:
@@ -76,8 +69,8 @@ class _Canvas:
 
     def draw(self) -> list[Mark]:
         """Lay out the shown requests and return all marks in drawing order; set `bottom`."""
-        marks, y = self.draw_older(132.0)
-        heads, floor = self.lines.draw_heads(y)
+        marks, y = self.draw_older()
+        heads, floor = self.lines.draw_heads(y + 8)
         y = floor + 22
         inside: list[Mark] = []
         previous: Band | None = None
@@ -92,8 +85,8 @@ class _Canvas:
                     y += 38
                 else:
                     y += 12
-            verdict, under = self.draw_verdict(band, y)
-            layout_band(band, y + under)
+            verdict, below = self.draw_verdict(band, y)
+            layout_band(band, y if self.lines.is_wide else below + 24)
             drawn = self.arrows.draw_request(band)
             # Hovering over any part highlights the whole request.
             verdict.light = [mark.key for mark in drawn]
@@ -101,9 +94,7 @@ class _Canvas:
                 if mark.title:
                     mark.light = [verdict.key]
             inside += [verdict, *drawn]
-            if not under:
-                lines = sum(isinstance(mark, Text) for mark in verdict.marks)
-                band.bottom = max(band.bottom, y + 5 + 17.5 * (lines - 0.5))
+            band.bottom = max(band.bottom, below + 8)
             for i, (height, seconds) in enumerate(band.breaks):
                 gaps.append((f"gap/{r.id}/{i}", height, seconds, r))
             y = band.bottom
@@ -111,60 +102,45 @@ class _Canvas:
         self.bottom = y + 12
         marks += heads
         for (role, name), x in self.lines.places.items():
-            marks.append(draw_line(f"line/{role}/{name}", (x, floor + 2), (x, self.bottom - 6), "edge line"))
-            marks.append(port(f"port/{role}/{name}", x, floor))
+            marks.append(draw_line(f"line/{role}/{name}", (x, floor), (x, self.bottom - 6), "edge line"))
         return [*marks, *inside, *(m for gap in gaps for m in self.arrows.draw_gap(*gap))]
 
-    def draw_older(self, y: float) -> tuple[list[Mark], float]:
-        """Return marks that count the older requests by outcome and subject, and the y below them.
-
-        Without older requests, return ([], `y`).
-        """
-        if not self.older:
-            return [], y
-        marks, x = Pen(), 82.0
-        marks.label("old", 24, y, "earlier", "t11 ink3")
+    def draw_older(self) -> tuple[list[Mark], float]:
+        """Return marks that count all requests, and the older ones by outcome and subject, and their end."""
+        total = pluralize(self.state.total, "request") + "; earlier:" * bool(self.older)
+        entries, pen = [boxes.text("requests", total, "t12 ink3")], Pen()
         for outcome, subject, n in self.older:
-            text = self.state.name_outcome(outcome)
-            name = fit(subject, 190, "mono t11") if subject else "others"
-            size = 22 + text_width(f"{n} {text} ", "t12") + text_width(name, "mono t11") + 20
-            if x > 82 and x + size > self.lines.at.end - 24:
-                x, y = 82.0, y + 22
-            pen, to = Pen(f"old/{outcome}/{subject}"), f" to {short_name(subject)}" if subject else ""
-            pen.add(*draw_outcome(pen.key, outcome, x + 7.5, y - 4.5))
-            pen.label("words", x + 20, y, [(f"{n} {text}  ", "t12 ink2"), (name, "mono t11 ink3")])
-            marks.add(
-                pen.group(
-                    f"{pluralize(n, 'older request')}{to}: {self.state.name_outcome(outcome)}.",
-                    state={"count": n},
-                )
+            key, text = f"old/{outcome}/{subject}", self.state.name_outcome(outcome)
+            to = f" to {short_name(subject)}" if subject else ""
+            label = boxes.text(
+                f"{key}/words", [(f"{n} {text}  ", "t12 ink2"), (subject or "others", "mono t12 ink3")]
             )
-            x += size
-        return marks.marks, y + 26
+            title = f"{pluralize(n, 'older request')}{to}: {text}."
+            entries.append(boxes.group(key, _add_sign(key, outcome, label), title=title, state={"count": n}))
+        return pen.marks, place(pen, boxes.wrap(*entries, gap=14), MARGIN, TOP, self.lines.width - 2 * MARGIN)
 
     def draw_verdict(self, band: Band, y: float) -> tuple[Group, float]:
-        """Return the mark that states a request's outcome, and the height that it takes above the arrows.
+        """Return the mark that states a request's outcome, and the y at which it ends.
 
-        That height is 0 in a wide scene, where the text is beside the arrows.
+        It is above the arrows, or in a wide scene beside them.
         """
-        r, narrow, height = band.request, self.lines.at is SLIM, 0.0
-        pen = Pen(f"req/{r.id}")
-        headline, reason = describe_outcome(r)
-        right = self.lines.at.end - 24
-        lines = _wrap(reason, right - 50 if narrow else REASON_WIDTH, "t12") if reason else []
-        if narrow:
-            pen.rect("floor", 24, y - 13, right - 24, 26 + 17 * len(lines), "fill ground")
-        pen.add(*draw_outcome(pen.key, r.outcome, 32, y - 0.5))
-        shown = fit(headline, 240 if narrow else 224, "t14 w6")
-        pen.label("word", 50, y + 4.5, shown, "t14 w6")
-        if narrow:
-            max_width = right - 66 - text_width(shown, "t14 w6")
-            pen.label("subject", right, y + 4.5, r.subject, "mono t12 ink2 end", max_width=max_width)
-            height = 30 + 17.0 * len(lines)
+        r, width = band.request, self.lines.width - 2 * MARGIN
+        pen, (headline, reason) = Pen(f"req/{r.id}"), describe_outcome(r)
+        outcome = boxes.text(f"{pen.key}/word", headline, "t14 w6")
+        subject = boxes.text(f"{pen.key}/subject", r.subject, "mono t12 ink2")
+        why = boxes.text(f"{pen.key}/why0", reason, "t12 ink3")
+        if self.lines.is_wide:
+            content, width = boxes.stack(outcome, subject, why, gap=0), REASON_WIDTH
         else:
-            pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", max_width=REASON_WIDTH)
-        for i, line in enumerate(lines):
-            pen.label(f"why{i}", 50, y + (22 if narrow else 41) + 17 * i, line, "t12 ink3")
+            content = boxes.stack(boxes.spread(outcome, subject), why, gap=0)
+        floor = boxes.panel(
+            f"{pen.key}/floor",
+            _add_sign(pen.key, r.outcome, content),
+            "fill ground",
+            padding=(0, 3),
+            radius=0,
+        )
+        bottom = place(pen, floor, MARGIN, y - 13, width)
         title = f"Request from {short_name(r.requester)} to {short_name(r.subject)}: {headline}"
         title += f"; {reason}." if reason else "."
         details = {
@@ -174,12 +150,12 @@ class _Canvas:
             "answers": r.answers,
         }
         times = {"took": round(r.took, 6), "deadline": r.deadline}
-        return pen.group(title, state={**details, "late": r.late, "discarded": r.discarded, **times}), height
+        return pen.group(title, state={**details, "late": r.late, "discarded": r.discarded, **times}), bottom
 
     def flights(self) -> list[Flight]:
         """Return the last eight animations of recent requests, replies and 503s.
 
-        Replies and 503s start later, but are listed first so that the requests are drawn on top.
+        A request rests where it began; its further copies and the replies rest on their arrows.
         """
         flights: list[Flight] = []
         for band in self.bands:
@@ -235,8 +211,15 @@ class _Canvas:
                 )
         since = self.state.now - RECENTLY
         recent = [f for f in flights if (f.t1 or f.t0) >= since][-8:]
-        # At rest they sit where the request began, with the request itself on top.
-        return sorted(recent, key=lambda f: f.delay, reverse=True)
+        # At rest, no two share a place: reduced motion shows a number in each.
+        resting: set[tuple[float, float]] = set()
+        for flight in recent:
+            if (flight.x, flight.y) in resting or flight.delay:
+                a, b = path_points(flight.d)[:2] if flight.delay else path_points(flight.d)[-2:]
+                share = 0.3 if flight.delay else 0.7
+                flight.x, flight.y = (round(p + (q - p) * share, 2) for p, q in zip(a, b, strict=True))
+            resting.add((flight.x, flight.y))
+        return recent
 
     def legend(self) -> list[Legend]:
         """Return a legend entry, with its count, for each outcome among the shown requests."""

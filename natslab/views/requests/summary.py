@@ -264,7 +264,7 @@ def describe_outcome(r: Request) -> tuple[str, str]:
             )
         return f"reply in {took}", reason
     if r.outcome == "error":
-        return f"failed in {took}", short_name(f"{by}: {r.error}" if by else r.error, 44)
+        return f"failed in {took}", f"{by}: " * bool(by) + short_name(r.error, 60)
     if r.outcome == "no responders":
         return f"failed in {took}", "no responders"
     receivers = [leg.client for leg in r.legs.values()]

@@ -12,12 +12,12 @@ For lessons and tests:
 
 from natslab.views.sequence.comparison import find_difference
 from natslab.views.sequence.observed import DESCRIBES_STATE, NARRATED, concerns, keeps_headline
-from natslab.views.sequence.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.sequence.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.sequence.state import State, Step, fold, start
 from natslab.views.sequence.summary import describe, step, table
 from natslab.views.sequence.terminal import as_text
 
 __all__ = [
-    "DESCRIBES_STATE", "NARRATED", "SIMPLE", "SOURCES", "TITLE", "State", "Step", "as_text", "concerns",
-    "describe", "draw", "find_difference", "fold", "keeps_headline", "start", "step", "table",
+    "DESCRIBES_STATE", "FLUID", "NARRATED", "SIMPLE", "SOURCES", "TITLE", "State", "Step", "as_text",
+    "concerns", "describe", "draw", "find_difference", "fold", "keeps_headline", "start", "step", "table",
 ]  # fmt: skip

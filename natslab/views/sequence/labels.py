@@ -5,7 +5,8 @@ from __future__ import annotations
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views.sequence.state import Step, short_subject
 
-_MAX_CONTEXT = 24  # characters of a subject on each side of an ID
+MIN_PAYLOAD = 8  # characters of a payload that a label shows at least
+_MAX_CONTEXT = 80  # characters of a subject on each side of an ID
 
 
 def _split_fate(step: Step) -> tuple[str, str]:

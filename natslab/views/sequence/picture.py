@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
+from natslab.drawing.scene import TOP, Legend, Mark, Scene
 from natslab.drawing.shapes import cross
-from natslab.drawing.text import fit, sanitize_text, short_name, text_width, wrap_runs
+from natslab.drawing.text import fit, isolate, sanitize_text, short_name, text_width, wrap_runs
 from natslab.views._contract import blank_scene
+from natslab.views._placing import Head, draw_heads
 from natslab.views.sequence import summary
-from natslab.views.sequence.labels import format_around, format_step, is_cut
+from natslab.views.sequence.labels import MIN_PAYLOAD, format_around, format_step, is_cut
 from natslab.views.sequence.observed import keeps_headline
 from natslab.views.sequence.rows import OTHERS, Row, select_lanes, select_rows, server_name
 from natslab.views.sequence.state import State, Step
 
 TITLE = "Sequence"
 SOURCES = "from the lab's clients and your programs"
+FLUID = True
 SIMPLE = True  # fewer steps are drawn, closer together
 
-HEAD, ROW, GAP, EDGE = 122, 26, 22, 24
+ROW, GAP, EDGE = 26, 22, 24
+MIN_THREE_LANES = 760  # width of a scene with three lanes on each side of the server, and not two
+MAX_LINES = 10  # of a label
 SIMPLE_ROW = 23
 MAX_UNFOLDED = 3
 _LINE = 15  # the height of a further line of a label
@@ -35,8 +41,8 @@ class _Lanes:
             row.step.detail: row.key for row in rows if row.step and row.step.detail and not row.step.lost
         }
         self.unfolded = [] if keeps_headline(state) else [*keys.values()][-MAX_UNFOLDED:]
-        left, right = select_lanes(state, rows, 3 if state.width == WIDTH else 2)
-        self.box = 124 if state.width == WIDTH else 88  # the width of a heading
+        left, right = select_lanes(state, rows, 3 if state.width >= MIN_THREE_LANES else 2)
+        self.box = min(124, state.width // (7 if state.width >= MIN_THREE_LANES else 5.5))  # of a heading
         first, last = EDGE + self.box / 2, state.width - EDGE - self.box / 2
         share = (len(left) + 2) / (len(left) + len(right) + 4) if left and right else float(bool(left))
         self.server = round(first + (last - first) * share) + 0.5
@@ -53,24 +59,25 @@ class _Lanes:
 def draw(state: State) -> Scene:
     """Return the scene: the lanes with the selected steps, and below them the verdict, if any."""
     scene = blank_scene(state, "sequence", TITLE, SOURCES, *summary.describe(state))
-    scene.width = state.width
-    rows = select_rows(state)
-    y = float(HEAD)
+    rows = select_rows(state, is_picture=True)
+    y = float(TOP)
     if rows:
         lanes, placed = _Lanes(state, rows), []
-        y += 36
+        heads, floor = draw_heads(_list_heads(state, lanes), state.width, y)
+        y = floor + 8
         for row in rows:
-            y += _LINE * (len(_wrap_label(row, lanes)) - 1)  # they go above the arrow
+            further = len(_wrap_label(row, lanes)) - 1
+            y += _LINE * further + 5 * bool(further)  # they go above the arrow
             placed.append((row, y))
             y += (ROW if state.detail else SIMPLE_ROW) if row.step else GAP
         scene.marks += [_draw_band(row, top, lanes) for row, top in placed if row.difference or row.is_marked]
-        scene.marks += _draw_lanes(state, lanes, placed, y + 4)
+        scene.marks += [*_draw_lanes(lanes, placed, floor, y + 4), *heads]
         scene.marks += [_draw_row(row, top, lanes) for row, top in placed]
         scene.legend = _build_legend(rows) if state.detail else []
         y += 12
     if state.verdict:
         pen = Pen("verdict")
-        lines = wrap_runs([(sanitize_text(state.verdict[:600]), "t13 w6")], state.width - 2 * EDGE - 24, 4)
+        lines = wrap_runs([(sanitize_text(state.verdict[:600]), "t13 w6")], state.width - 2 * EDGE - 24, 12)
         pen.rect("box", EDGE, 0, state.width - 2 * EDGE, 14 + 18 * len(lines), "fill panel", 3)
         pen.rect("stripe", EDGE, 0, 4, 14 + 18 * len(lines), "fill dead")
         for i, line in enumerate(lines):
@@ -81,12 +88,23 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _draw_lanes(state: State, lanes: _Lanes, placed: list[tuple[Row, float]], bottom: float) -> list[Mark]:
-    """Return each lane's heading and lifeline, which changes its style while a program is down or frozen."""
+def _list_heads(state: State, lanes: _Lanes) -> list[Head]:
+    """Return the headings of the server's lane and of the clients'."""
+    name = server_name(state)
+    heads = [
+        Head("lane/0/", lanes.server, name, "", f"{short_name(name)}, the server.", "edge ink3 base-raised")
+    ]
+    for (side, client), x in lanes.places.items():
+        name = "others" if client == OTHERS else client
+        heads.append(Head(f"lane/{side}/{client}", x, name, "", f"{short_name(name)}."))
+    return heads
+
+
+def _draw_lanes(lanes: _Lanes, placed: list[tuple[Row, float]], floor: float, bottom: float) -> list[Mark]:
+    """Return each lane's lifeline, which changes its style while a program is down or frozen."""
     marks: list[Mark] = []
     for (side, client), x in (((0, ""), lanes.server), *lanes.places.items()):
-        name, pen = client or server_name(state), Pen(f"lane/{side}/{client}")
-        changes = [(HEAD + 28.0, "up")]
+        pen, changes = Pen(f"lane/{side}/{client}"), [(floor, "up")]
         changes += [
             (top + 16, row.step.condition)
             for row, top in placed
@@ -97,11 +115,7 @@ def _draw_lanes(state: State, lanes: _Lanes, placed: list[tuple[Row, float]], bo
         ):
             width = 4 if condition == "frozen" else 1.5
             pen.path(f"line{i}", f"M{x} {begin}V{end}", _CONDITIONS.get(condition, "edge line"), width)
-        paint = "edge line base-panel" if client else "edge ink3 base-raised"
-        pen.rect("box", x - lanes.box / 2, HEAD, lanes.box, 28, paint, 5)
-        font = "t13 w6" if text_width(name, "t13 w6") <= lanes.box - 8 else "t11 w6"
-        pen.label("name", x, HEAD + 18.5, fit(name, lanes.box - 8, font, 2), f"{font} middle")
-        marks.append(pen.group(short_name(name) + ("." if client else ", the server.")))
+        marks += pen.marks
     return marks
 
 
@@ -119,7 +133,7 @@ def _draw_band(row: Row, top: float, lanes: _Lanes) -> Mark:
     on_right = row.step is not None and lanes.x(row.step.client) > lanes.server
     room = (lanes.server if on_right else lanes.width - lanes.server) - EDGE - 4
     if text_width(text, "t12 w6") > room:  # no lanes on that side
-        text = "differs"
+        text = "differs" if text_width("differs", "t12 w6") <= room + EDGE - 10 else "Δ"
     x, anchor = (lanes.server - 10, " end") if on_right else (lanes.server + 10, "")
     pen.label("tag", x, top + 17 - above, text, f"t12 w6{anchor}")
     return pen.group("This is the first difference between the two runs.")
@@ -131,29 +145,25 @@ def _draw_row(row: Row, top: float, lanes: _Lanes) -> Mark:
     if step is None:
         pen.path("rule", f"M{EDGE} 12.5H{lanes.width - EDGE}", "edge line dash")
         offset, anchor = (-12, " end") if lanes.server > lanes.width * 0.7 else (12, "")
-        pen.label("text", lanes.server + offset, 16, row.text, f"t11 ink3 halo{anchor}")
+        pen.label("text", lanes.server + offset, 16, row.text, f"t12 ink3 halo{anchor}")
         return pen.group(f"{row.text}.", y=top)
     if step.direction == "note":
-        _draw_note(pen, step, lanes)
+        _draw_sign(pen, step, lanes)
     else:
         _draw_arrow(pen, step, lanes, missing=row.difference == "missing")
-        _draw_label(pen, row, step, lanes)
+    _draw_label(pen, row, step, lanes)
     title = f"{short_name(step.client) or 'Server'}: {format_step(step, row.ids)}."
     return pen.group(title, y=top, at=0 if row.difference == "missing" else step.n)
 
 
-def _draw_note(pen: Pen, step: Step, lanes: _Lanes) -> None:
-    """Draw a note: a sign on its lane, and its text on the side with more room."""
+def _draw_sign(pen: Pen, step: Step, lanes: _Lanes) -> None:
+    """Draw a note's sign on its lane."""
     x = lanes.x(step.client)
     if step.fault:
         pen.circle("sign", x, 16, 8, "dead fill")
         pen.path("cross", cross(x, 16, 3), "ground edge round", 1.75)
     else:
         pen.circle("sign", x, 16, 4, f"{step.tone} fill")
-    to_left = x > lanes.width / 2 + (0 if step.client else 60)
-    room = (x if to_left else lanes.width - x) - EDGE - 14
-    classes = f"t12 halo {'w6' if step.fault else 'ink2'}{' end' if to_left else ''}"
-    pen.label("text", x + (-14 if to_left else 14), 20, step.label, classes, max_width=room)
 
 
 def _draw_arrow(pen: Pen, step: Step, lanes: _Lanes, *, missing: bool) -> None:
@@ -169,7 +179,15 @@ def _draw_arrow(pen: Pen, step: Step, lanes: _Lanes, *, missing: bool) -> None:
 
 
 def _measure_label(row: Row, step: Step, lanes: _Lanes) -> tuple[float, float, str]:
-    """Return the x, the available width and the classes of an arrow's label, beside the server's lane."""
+    """Return the x, the available width and the classes of a label.
+
+    That of an arrow is beside the server's lane, and that of a note on the side of its sign with more room.
+    """
+    if step.direction == "note":
+        x = lanes.x(step.client)
+        to_left = x > lanes.width / 2 + (0 if step.client else 60)
+        classes = f"t12 halo {'w6' if step.fault else 'ink2'}{' end' if to_left else ''}"
+        return x + (-14 if to_left else 14), (x if to_left else lanes.width - x) - EDGE - 14, classes
     on_right, inset = lanes.x(step.client) > lanes.server, 28 if step.lost else 13
     room = (lanes.width - lanes.server if on_right else lanes.server) - inset - 8
     weight = " w6" if step.fault else " ink2" if row.difference == "missing" else ""
@@ -181,28 +199,40 @@ def _measure_label(row: Row, step: Step, lanes: _Lanes) -> tuple[float, float, s
 
 
 def _wrap_label(row: Row, lanes: _Lanes) -> list[str]:
-    """Return a row's label as one line, or as two for an ID of the verdict or a recent payload."""
+    """Return the lines of a row's label, in which only a payload may be cut.
+
+    A long subject, an ID of the verdict or a recent payload crosses the server's lane rather than be cut.
+    """
     if (step := row.step) is None:
         return [row.text]
-    text = format_step(step)
-    _, room, classes = _measure_label(row, step, lanes)
-    if not is_cut(step, row.ids, fit(text, room, classes)):
-        is_long = row.key in lanes.unfolded and text_width(text, classes) > room
-        return [step.label, f'"{step.detail}"'] if is_long else [text]
-    parts = format_around(step, row.ids)
-    return [" ".join(parts)] if text_width(" ".join(parts), classes) <= room else [*parts]
+    text, (_, room, classes) = format_step(step), _measure_label(row, step, lanes)
+    fitted, width = fit(text, room, classes), room if step.direction == "note" else lanes.width - 16
+    if step.direction == "note" or text_width(text, classes) <= room:
+        parts = [text]
+    elif is_cut(step, row.ids, fitted):
+        parts = [*format_around(step, row.ids)]
+        parts = [" ".join(parts)] if text_width(" ".join(parts), classes) <= room else parts
+    elif row.key in lanes.unfolded:
+        parts = [step.label, fit(f'"{step.detail}"', width, classes)]
+    elif step.detail and not step.lost and len(fitted) > len(step.label) + MIN_PAYLOAD:
+        parts = [fitted]
+    else:
+        parts = [format_step(replace(step, detail=fit(step.detail, 80, classes)))]
+    wrapped = (wrap_runs([(isolate(sanitize_text(part)), classes)], width, MAX_LINES) for part in parts)
+    lines = ["".join(run for run, _ in line).rstrip() for each in wrapped for line in each]
+    # The tag of a difference is on the other side of the server's lane, in the first line.
+    return [""] * bool(row.difference and text_width(lines[0], classes) > room) + lines
 
 
 def _draw_label(pen: Pen, row: Row, step: Step, lanes: _Lanes) -> None:
-    """Draw an arrow's label. An ID or a whole payload crosses the server's lane rather than be cut."""
+    """Draw the label of an arrow or a note, whose further lines go above the last."""
     x, room, classes = _measure_label(row, step, lanes)
     lines = _wrap_label(row, lanes)
     for number, line in enumerate(lines):
-        has_id = len(lines) > 1 and (row.key in lanes.unfolded or any(word in line for word in row.ids))
-        width = max(room, min(text_width(line, classes), lanes.width - 16)) if has_id else room
-        shift = (width - room) * (1 if x < lanes.server else -1)
-        y = 15 - _LINE * (len(lines) - 1 - number)
-        pen.label(f"text{number or ''}", x + shift, y, line, classes, max_width=width)
+        shift = max(0, text_width(line, classes) - room) * (1 if classes.endswith("end") else -1)
+        y = (20 if step.direction == "note" else 15) - _LINE * (len(lines) - 1 - number)
+        if line:
+            pen.label(f"text{number or ''}", x + shift, y, line, classes)
 
 
 def _build_legend(rows: list[Row]) -> list[Legend]:

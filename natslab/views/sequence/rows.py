@@ -12,6 +12,7 @@ from natslab.views.sequence.state import State, Step, find_program
 from natslab.views.sequence.story import Story, find_ids, find_story
 
 MAX_ROWS, SIMPLE_ROWS = 44, 16  # steps; the simple level also counts gaps
+PAGE_ROWS = 24  # steps that fit a page: of a failed run at the simple level, or else before earlier ones go
 IDLE = 0.25  # seconds without a step that are shown as a gap
 OTHERS = "others…"  # the lane of the clients that have no room for their own
 
@@ -34,12 +35,13 @@ class Row(NamedTuple):
     is_marked: bool = False  # the headline is about it
 
 
-def select_rows(state: State, *, idle: bool = True) -> list[Row]:
+def select_rows(state: State, *, idle: bool = True, is_picture: bool = False) -> list[Row]:
     """Return the rows to show, with a gap for each run of steps that is left out.
 
     They are the story of the message that the verdict names, with the faults and their ends. Without one,
     they are all steps of a short run, else those around the faults and the first difference, else the latest.
-    `idle` adds a gap wherever nothing happened for a while.
+    `idle` adds a gap wherever nothing happened for a while. The simple level leaves out the steps of earlier
+    experiments; so does the detailed one if it `is_picture` and would be taller than a page.
     """
     (steps, marked), difference, story = add_notes(state), find_difference(state), find_story(state)
     faults = [index for index, step in enumerate(steps) if step.fault][:_MAX_FAULT_STEPS]
@@ -47,15 +49,18 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     if story:
         # A missing step has no index of its own, and the step at its position may be unrelated.
         evidence = [] if difference and difference.kind == "missing" else evidence
-        shown = _select_story(steps, story, faults, evidence, MAX_ROWS if state.detail else SIMPLE_ROWS // 2)
+        shown = _select_story(steps, story, faults, evidence, MAX_ROWS if state.detail else PAGE_ROWS)
     else:
-        limit = MAX_ROWS if state.detail else _count_fitting_steps(steps)
+        limit = (
+            MAX_ROWS if state.detail else PAGE_ROWS if keeps_headline(state) else _count_fitting_steps(steps)
+        )
         shown = _select_steps(steps, faults if state.other_name else [], evidence, limit)
         if marked and marked[0] not in shown:
             shown = _select_steps(
                 steps, [], [*marked, len(steps) - 1], min(limit - 2, 10) if not state.detail else limit
             )
-        if state.observed and not state.detail and not keeps_headline(state):
+        is_tall = is_picture and len(shown) > PAGE_ROWS
+        if state.observed and (is_tall or not state.detail) and not keeps_headline(state):
             shown = {index for index in shown if steps[index].n > state.observed.since} or shown
     rows: list[Row] = []
     omitted = 0

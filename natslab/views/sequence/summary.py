@@ -7,7 +7,7 @@ from natslab.drawing.text import short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
 from natslab.views.sequence.comparison import Difference, find_compared_story, find_difference
-from natslab.views.sequence.labels import format_step
+from natslab.views.sequence.labels import MIN_PAYLOAD, format_step
 from natslab.views.sequence.observed import summarize_story
 from natslab.views.sequence.rows import select_rows, server_name
 from natslab.views.sequence.state import MAX_STEPS, State, Step
@@ -43,9 +43,14 @@ def describe(state: State) -> tuple[str, str]:
     return sentence, _DIRECT if state.direct else "Time runs downwards. Each arrow is one message."
 
 
+def _shorten_step(step: Step, ids: tuple[str, ...], max_chars: int) -> str:
+    """Return a step's text, of which only the payload is cut to reach about `max_chars` characters."""
+    return format_step(step, ids, max(max_chars, len(step.label) + MIN_PAYLOAD + 2))
+
+
 def _quote(step: Step, ids: tuple[str, ...] = ()) -> str:
     """Return a step with its client, for a sentence, in which the `ids` stay whole."""
-    text, client = format_step(step, ids, 60), short_name(step.client)
+    text, client = _shorten_step(step, ids, 60), short_name(step.client)
     if step.direction == "note":
         return f"{client} {text}".strip()
     return f"{text} ({'from' if step.direction == 'sent' else 'to'} {client})"
@@ -66,7 +71,7 @@ def _describe_comparison(state: State) -> str:
         case Difference(kind="missing"):
             return f"First difference: {quoted} happens only in {other}."
         case Difference(other=Step() as instead):
-            return f"First difference: {quoted}, where {other} has {format_step(instead, (), 40)}."
+            return f"First difference: {quoted}, where {other} has {_shorten_step(instead, (), 40)}."
     if story:  # other messages may well differ
         return f"The messages about {_list_names(story)} are the same as in {other}."
     if state.faults:
@@ -92,8 +97,9 @@ def step(state: State) -> str:
 def table(state: State) -> Table:
     """Return a table with a row for each step in the picture, and one for each run of omitted steps."""
     server, rows, keys = server_name(state), [], []
+    drawn = [row.key for row in select_rows(state, idle=False, is_picture=True)]
     for row in select_rows(state, idle=False):
-        keys.append(row.key)
+        keys.append(row.key if row.key in drawn else drawn[0])  # which counts the earlier experiments' steps
         if (step := row.step) is None:
             rows.append(["", "", row.text, ""])
             continue
