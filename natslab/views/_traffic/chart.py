@@ -128,16 +128,21 @@ class Chart:
 
     def draw(self, scene: Scene, y: float) -> None:
         """Append the chart to `scene` below `y` and set the scene's height; do nothing if it has no rows."""
+        if chart := self.compose(scene):
+            sheet = boxes.lay_out(chart, scene.width, y + 16)
+            scene.marks += sheet.marks
+            scene.height = sheet.bottom + 12
+
+    def compose(self, scene: Scene) -> Element | None:
+        """Return the chart as an element for a scene's width and time; None if it has no rows."""
         if not any(section.rows for section in self.sections):
-            return
+            return None
         sections = (
             self._draw_section(f"counted/{i}", each, scene.width) for i, each in enumerate(self.sections)
         )
         lines = enumerate(self._footer_lines(scene.now))
         footer = boxes.stack(*(boxes.text(f"counted/foot/{i}", text, "t12 ink3") for i, text in lines), gap=0)
-        sheet = boxes.lay_out(boxes.stack(*sections, footer, gap=16), scene.width, y + 16)
-        scene.marks += sheet.marks
-        scene.height = sheet.bottom + 12
+        return boxes.stack(*sections, footer, gap=16)
 
     def _draw_section(self, key: str, section: Section, width: int) -> Element | None:
         if not section.rows:

@@ -80,6 +80,7 @@ class Arrows:
             self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(text, "t12"), y - 4))
         ends = [(nodes[a], nodes[b]) for a, b in band.hops]
         self.segments = [((self.x(r, p.line), p.y), (self.x(r, q.line), q.y)) for p, q in ends]
+        self.taken += [(0, y - 6, self.lines.width, y + 8) for y, _ in band.breaks]  # the zigzags
         under.add(*self.draw_work_bars(band, texts))
         for a, b in band.hops:
             over.add(*self.draw_arrow(band, a, b, texts))
