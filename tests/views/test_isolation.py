@@ -63,13 +63,13 @@ def test_stream_import_joins_the_queue_groups_of_two_accounts(lab):
         assert {v.sub.client for v in verdicts if v.matched and not v.differs} == {"a", "b"}
 
 
-def test_only_the_busiest_of_many_groups_are_drawn():
+def test_many_groups_share_a_row_with_their_total():
     story = Story()
     for n in range(30):
         story.sub("service", "q", f"endpoint{n}")
     story.pub(subject="endpoint29")
-    keys = {mark.key for mark in check(queue, story.state).marks}
-    assert {"hull/q (endpoint29)", "more-groups"} <= keys and "hull/q (endpoint28)" not in keys
+    cards = [mark for mark in check(queue, story.state).marks if mark.classes == "card"]
+    assert len(cards) < 3 and sum(card.state["messages"] for card in cards) == 1
 
 
 def test_merged_group_keeps_a_message_in_flight_and_excludes_other_names():

@@ -11,7 +11,7 @@ from natslab.views import acks, queue, stream
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 from tests.views import acks_story, queues, test_stream
-from tests.views.pictures import check_simple, keyed, keys
+from tests.views.pictures import check_simple, keyed, keys, simple_marks
 
 
 def draw(view, state, **settings):
@@ -86,7 +86,7 @@ def test_acks_steps_ignore_repeats_and_merge_a_workers_loop():
 def test_queue_shows_receivers_without_statistics_in_few_steps():
     story = queues.died()
     story.sub("mailer", "mailers")
-    marks = keyed(draw(queue, story.state))
+    marks = simple_marks(queue, story.state)
     assert marks["msg/c/1/23@w3/workers"].state["state"] == "lost"
     assert not [key for key in marks if key.startswith("band/")]
     state, steps = queue.start(), []
