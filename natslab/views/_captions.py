@@ -1,64 +1,62 @@
-"""Captions directly under a row of messages, which replace the legend at the simple level."""
+"""Captions directly under a row of dots."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import NamedTuple
 
-from natslab.drawing.layout import Box, overlaps_any
-from natslab.drawing.pen import Pen
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Block, Element, Frame
+from natslab.drawing.pen import label, path
+from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import text_width
+from natslab.views._columns import Column
 
-LINE = 13.0
-_EDGE = 8.0  # captions may use most of the scene's margins
-_MAX_DROP = 4  # lines by which a caption may move down to find space
+_LINE, _APART = 16.0, 14.0  # from one line of captions to the next, and between two on a line
 
 
-class Caption(NamedTuple):
-    """The text for the column centred on `x`; a newline marks where it may wrap, and "" is no caption."""
+class _Caption(NamedTuple):
+    """A text from x = `left` to `right` on one of the lines, for the adjacent `columns`."""
 
-    name: str
-    x: float
     text: str
+    columns: list[Column]
+    left: float
+    right: float
+    line: int
 
 
-def draw_captions(
-    pen: Pen, captions: list[Caption], pitch: float, top: float, width: float, divider: float = 0
-) -> float:
-    """Draw the captions of adjacent columns below `top` in a scene of this `width`; return where they end.
+def draw_captions(key: str, texts: Iterable[tuple[Column, str]]) -> Element:
+    """Return short texts under their columns. Neighbours with the same text share it, under a bracket.
 
-    Neighbours with the same text share a caption and a bracket. A caption without space moves down, or is
-    left out if the row already has its text. Captions keep clear of a vertical line at x = `divider`.
+    A caption without room moves down a line, or is left out if the row already has its text.
     """
-    runs = [list(run) for (text, _), run in groupby(captions, lambda c: (c.text, c.x > divider)) if text]
-    taken: list[Box] = []
-    written: set[str] = set()
-    for run in sorted(runs, key=lambda run: _width(run[0].text.split("\n")) > pitch * len(run)):
-        name, text, middle = run[0].name, run[0].text, (run[0].x + run[-1].x) / 2
-        lines = [text.replace("\n", " ")]
-        if _width(lines) > pitch * len(run):
-            lines = text.split("\n")
-        half = _width(lines) / 2
-        x = max(middle, divider + half + 1) if middle > divider else min(middle, divider - half - 1)
-        x = min(max(x, _EDGE + half), width - _EDGE - half)
-        tops = [top + 8 + LINE * i for i in range(1 if text in written else _MAX_DROP + 1)]
-        boxes = [(x - half, y + 1, x + half, y + LINE * len(lines) - 1) for y in tops]
-        box = next((box for box in boxes if not overlaps_any(box, taken)), None)
-        if box is None:
-            continue
-        taken.append(box)
-        written.add(text)
-        if len(run) > 1:
-            a, b = px(run[0].x - pitch * 0.36), px(run[-1].x + pitch * 0.36)
-            pen.path(f"{name}/span", f"M{a} {px(top)}V{px(top + 4)}H{b}V{px(top)}", "edge ink3 none")
-        if box is not boxes[0]:
-            pen.path(f"{name}/stem", f"M{px(middle)} {px(top + 4)}V{px(box[1] - 1)}", "edge line")
-        for i, line in enumerate(lines):
-            pen.label(f"{name}/{i}", x, box[1] + 10 + LINE * i, line, "t12 ink2 middle halo")
-    return max((box[3] + 3 for box in taken), default=top)
+    runs = [(text, [column for column, _ in run]) for text, run in groupby(texts, lambda each: each[1])]
+
+    def measure(available: float) -> Block:
+        placed: list[_Caption] = []
+        for text, columns in runs:
+            width = text_width(text, "t12")
+            middle = (columns[0].left + columns[-1].left + columns[-1].width) / 2
+            left = max(0.0, min(middle - width / 2, available - width))
+            taken = {c.line for c in placed if c.left < left + width + _APART and left - _APART < c.right}
+            line = min(set(range(len(taken) + 1)) - taken)
+            if text and not (line and any(each.text == text for each in placed)):
+                placed.append(_Caption(text, columns, left, left + width, line))
+        height = max((6 + _LINE * (each.line + 1) for each in placed), default=0)
+        return boxes.figure(height, lambda at: _draw(key, placed, at))(available)
+
+    return measure
 
 
-def _width(lines: list[str]) -> float:
-    """Return the pixels that a caption needs, including a little space beside it."""
-    return max(text_width(line, "t12") + (4 if line[-1:].isdigit() else 1) for line in lines)
+def _draw(key: str, captions: list[_Caption], at: Frame) -> Iterator[Mark]:
+    for text, columns, left, _, line in captions:
+        name, y = f"{key}/{columns[0].first}", at.top + 6 + _LINE * line
+        a, b = at.left + columns[0].left + 4, at.left + columns[-1].left + columns[-1].width - 4
+        d = f"M{px(a)} {px(at.top)}V{px(at.top + 4)}H{px(b)}V{px(at.top)}"
+        x = (a + b) / 2
+        if line and not any(c.line < line and c.left - 2 < x - at.left < c.right + 2 for c in captions):
+            d += f"M{px(x)} {px(at.top + 4)}V{px(y)}"
+        yield path(f"{name}/span", d, "edge ink3 none")
+        yield label(name, at.left + left, y + 12, text, "t12 ink2")

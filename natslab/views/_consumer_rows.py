@@ -1,9 +1,9 @@
-"""A consumer as a row of dots below its stream, for the flow view and the simple acks and stream views."""
+"""The state of each message at a consumer, in the words that the flow, acks and stream views share."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from natslab._util.text import format_int
@@ -112,17 +112,6 @@ def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float
     # The shape shows the kind too, so the name gets the room if both do not fit.
     before = [(f"{kind} ", f"{size} ink2")] if is_whole else []
     pen.label("name", x, y, [*before, (fit(name, room, f"{size} w6", 3), f"{size} w6")])
-
-
-def draw_name_and_counts(
-    pen: Pen, consumer: Consumer, counts: Mapping[str, str], left: float, right: float, y: float
-) -> None:
-    """Draw a consumer's name, and its counts at the right end of the same line."""
-    shown = [words for words in counts if not (words == "ack pending" and consumer.ack == "none")]
-    text = " · ".join(f"{counts[words]} {words}" for words in shown)
-    kind = "paused consumer" if consumer.paused else "consumer"
-    draw_heading(pen, left, y, kind, consumer.name, right - left - text_width(text, "t12") - 10)
-    pen.label("counts", right, y, text, "t12 ink2 num end")
 
 
 def draw_absence(key: str, at: Point, state: ViewState, consumer: Consumer, seq: int, message: str) -> Mark:

@@ -1,15 +1,10 @@
-"""How a message looks in the flow view, and at the simple levels of the acks, stream and raft views."""
+"""How a message looks: a dot with its number, and a ring for its timer."""
 
 from __future__ import annotations
 
 from natslab.drawing.pen import Pen
 from natslab.drawing.shapes import arc_path
 from natslab.drawing.text import text_width
-
-
-def choose_font(text: str, width: float) -> str:
-    """Return the type size for the number in a dot that is `width` pixels across."""
-    return next((f for f in ("t20", "t15") if text_width(text, f"{f} w6") + 22 <= width), "t12")
 
 
 def draw_face(

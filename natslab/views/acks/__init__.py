@@ -1,8 +1,7 @@
 """The acks view: the state of every message at every consumer, and which acks the server awaits.
 
-Sequences run across and consumers down; the focused consumer has a row for each attempt. The thick
-line is the ack floor: everything left of it is settled. The thin line follows the last delivered
-message. Messages between the two are pending, acked out of order, terminated or exhausted.
+Sequences run across and consumers down. A line marks each consumer's ack floor: everything left of it is
+settled. The consumer's workers are below it.
 
 For lessons:
 
@@ -21,17 +20,17 @@ from natslab.tape.ledger.records import Attempt, Cell, Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
-from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw
+from natslab.views.acks.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.acks.state import State, Totals, start
 from natslab.views.acks.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.acks.summary import describe, table
 
 __all__ = [
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
-    "WIDE_SIMPLE",
     "Attempt",
     "Cell",
     "Consumer",

@@ -6,6 +6,8 @@ from natslab.tape.ledger.cache import per_render
 from natslab.tape.ledger.records import Cell, Consumer
 from natslab.views.acks.state import IDLE_AFTER, State, Totals, compute_totals, unsettled_cells
 
+RETRYING = 3  # the `severity` from which something has gone wrong
+
 #: The server counters that the cells must match when idle, with their labels.
 COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "pending"}
 
@@ -105,7 +107,7 @@ def severity(state: State, consumer: Consumer) -> int:
     if is_full(consumer):
         return 4
     if overdue_cells(state, consumer) or any(c.state == "nak" for c in unsettled_cells(consumer)):
-        return 3
+        return RETRYING
     return 2 if consumer.pending else 1 if exhausted_seqs(consumer) else 0
 
 

@@ -1,32 +1,69 @@
-"""The buttons of the acks view, which both levels offer: fetch a message, and reply to a held one."""
+"""The buttons of the acks view: fetch a message, and reply to one that the lab holds."""
 
 from __future__ import annotations
 
-from natslab._util.text import command
+from natslab._util.text import command, format_int
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
 from natslab.drawing.scene import Action
-from natslab.drawing.text import short_name
-from natslab.tape.ledger.records import Consumer
+from natslab.tape.ledger.records import Cell, Consumer
+from natslab.views import _parts as parts
 from natslab.views.acks import analysis
-from natslab.views.acks.lanes import ack_actions
 from natslab.views.acks.state import State, unsettled_cells
-
-#: verb -> what it means for the message
-REPLIES = {"ack": "it is processed", "nak": "deliver it again", "term": "never deliver it again"}
 
 Held = tuple[Consumer, int]  # a message that the lab holds: its consumer and sequence
 
 
-def find_target(state: State, held: list[Held]) -> Held | None:
-    """Return the held message to which the reply buttons apply: the selected one, or else the first."""
-    selection = analysis.parse_selection(state)
-    selected = [(c, seq) for c, seq in held if selection and selection[1:] in ((seq, c.name), (seq, ""))]
-    return next(iter(selected or held), None)
+def ack_actions(consumer: Consumer, cell: Cell | None) -> list[Action]:
+    """Return the ack, nak, wpi and term actions for a pending message that the lab holds, else []."""
+    last = cell.last if cell is not None else None
+    if cell is None or last is None or not last.held or not cell.waits or consumer.ack == "none":
+        return []
+    if cell.state == "nak":  # the lab has given it back
+        return []
+    target = consumer.stream, consumer.name, cell.seq
+    return [
+        Action(command("natslab ack", *target), "+ACK"),
+        Action(command("natslab nak", *target), "-NAK"),
+        Action(command("natslab nak", *target, flags="--delay 5s"), "-NAK 5s"),
+        Action(command("natslab wpi", *target), "+WPI"),
+        Action(command("natslab term", *target), "+TERM"),
+    ]
 
 
-def reply_action(verb: str, consumer: Consumer, seq: int, *, named: bool = False) -> Action:
-    """Return the action that acks, naks or terminates a held message; `named` adds the consumer's name."""
-    label = f"{verb} {seq}" + (f" for {short_name(consumer.name)}" if named else "")
-    return Action(command(f"natslab {verb}", consumer.stream, consumer.name, seq), label)
+def list_held(state: State, consumers: list[Consumer]) -> list[Held]:
+    """Return the messages that the lab holds, with the selected one first; [] unless the view is live."""
+    held = [
+        (consumer, seq)
+        for consumer in (consumers if state.mode == "live" else ())
+        for seq in sorted(
+            c.seq for c in unsettled_cells(consumer) if c.last and c.last.held and c.state != "nak"
+        )
+        if consumer.cells[seq].waits and consumer.ack != "none"
+    ]
+    _, selected, name = analysis.parse_selection(state) or ("", 0, "")
+    return sorted(held, key=lambda each: each[1] != selected or name not in ("", each[0].name))
+
+
+def draw_replies(held: list[Held], *, is_named: bool) -> Element | None:
+    """Return the ack, nak and term buttons for the first held message. `is_named` adds its consumer."""
+    if not held:
+        return None
+    consumer, seq = held[0]
+    buttons = [
+        parts.button(
+            f"reply/{verb}",
+            Action(command(f"natslab {verb}", consumer.stream, consumer.name, seq), verb),
+            is_primary=verb == "ack",
+        )
+        for verb in ("ack", "nak", "term")
+    ]
+    text = f"Reply to message {format_int(seq)}" + f" of {consumer.name}" * is_named
+    hint = "Or click another unacked message." if held[1:] else "A click runs the command."
+    words = boxes.stack(
+        boxes.text("reply/to", text, "t13 w6"), boxes.text("reply/hint", hint, "t12 ink3"), gap=0
+    )
+    return boxes.panel("reply/box", boxes.row((words, None), (boxes.wrap(*buttons), 172)))
 
 
 def fetch_actions(consumers: list[Consumer]) -> list[Action]:
@@ -36,16 +73,3 @@ def fetch_actions(consumers: list[Consumer]) -> list[Action]:
         return []
     line = command("js consumer next", consumers[0].stream, consumers[0].name, flags="--hold")
     return [Action(line, "Fetch a message")]
-
-
-def build_controls(state: State, consumers: list[Consumer]) -> list[Action]:
-    """Return the detailed level's buttons for the drawn consumers, of which the first has the focus."""
-    held = [
-        (c, seq)
-        for c in consumers
-        for seq in sorted(cell.seq for cell in unsettled_cells(c) if ack_actions(c, cell))
-    ]
-    target = find_target(state, held)
-    replies = [reply_action(verb, *target, named=len(consumers) > 1) for verb in REPLIES] if target else []
-    # Fetch comes first, so that it stays in place when the others come and go.
-    return [*fetch_actions(consumers), *replies]

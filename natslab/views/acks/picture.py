@@ -1,147 +1,168 @@
-"""The scene of the acks view: sequences across, consumers down, one mark per message and consumer."""
+"""The scene of the acks view: a stream, what its consumers have done with each message, and their workers."""
 
 from __future__ import annotations
 
-from natslab._util.text import command, format_int, pluralize
-from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import WIDTH, Legend, Mark, Scene, walk
-from natslab.drawing.text import short_name, shorten
+from collections.abc import Iterator
+from itertools import islice
+
+from natslab._util.text import command, pluralize
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element
+from natslab.drawing.scene import Legend, Scene
+from natslab.drawing.text import short_name
 from natslab.tape.ledger.cache import with_render_scope
-from natslab.views._contract import blank_scene
-from natslab.views.acks import margin
-from natslab.views.acks.card import build_card
-from natslab.views.acks.controls import build_controls
-from natslab.views.acks.lanes import Lanes
-from natslab.views.acks.plan import Plan, build_plan
-from natslab.views.acks.simple import draw_simple
-from natslab.views.acks.state import State, compute_totals, unsettled_cells
-from natslab.views.acks.summary import (
-    describe,
-    describe_timed,
-    format_stream_counts,
-    idle_streams,
-    other_streams,
+from natslab.tape.ledger.records import Consumer
+from natslab.tape.ledger.stream import Stream
+from natslab.tape.observations import Observation
+from natslab.views import _parts as parts
+from natslab.views._arrivals import draw_rate
+from natslab.views._backlogs import can_draw_dots, count_backlog, draw_backlogs
+from natslab.views._columns import (
+    Wish,
+    choose_columns,
+    list_headline_events,
+    single_out,
+    wish_for_headline,
+    wish_for_progress,
 )
+from natslab.views._contract import blank_scene
+from natslab.views._message_rows import draw_card, measure_row
+from natslab.views.acks import analysis
+from natslab.views.acks.controls import draw_replies, fetch_actions, list_held
+from natslab.views.acks.details import draw_counters, draw_selection
+from natslab.views.acks.headline import write_headline
+from natslab.views.acks.plan import build_plan
+from natslab.views.acks.rows import draw_consumer, draw_stream
+from natslab.views.acks.state import State, compute_totals, list_retried
+from natslab.views.acks.summary import format_stream_counts, idle_streams, other_streams
+from natslab.views.acks.timeline import draw_deliveries, draw_retries
+from natslab.views.acks.workers import connect_workers, draw_workers, list_workers
 
 TITLE = "Acks"
-SIMPLE = WIDE_SIMPLE = True
+SIMPLE = FLUID = True
 SOURCES = "from the state file, advisories and acks"
 
 
 @with_render_scope
 def draw(state: State) -> Scene:
-    """Return the scene: one stream's consumer lanes, the server's counters and the selected cell's card."""
-    if not state.detail and draw_simple(state, simple := blank_scene(state, "acks", TITLE, SOURCES)):
-        return simple
-    sentence, note = describe_timed(state)
-    sentence = describe(state)[0]
-    plan = build_plan(state)
-    rebuilt = plan is not None and all(c.reconstructed for c in [*plan.lanes, *plan.bands])
-    sources = "reconstructed from events (in-memory consumer)" if rebuilt else SOURCES
-    scene = blank_scene(state, "acks", TITLE, sources, sentence, note)
-    scene.width = state.width if plan is None else plan.width
-    if plan is None:
-        scene.marks = [
-            _draw_idle_stream(state, name, 142 + 22 * i) for i, name in enumerate(idle_streams(state))
-        ]
-        scene.height += 22 * len(scene.marks)
+    """Return the scene of one stream, with a line for each of the others."""
+    stream, plan = state.streams.get(analysis.focused_stream(state)), build_plan(state)
+    everyone = state.of_stream(stream.name) if stream else []
+    events = list_headline_events(state)
+    ranked = _rank(state, [*plan.consumers, *plan.more]) if plan else everyone
+    is_rebuilt = bool(everyone) and all(each.reconstructed for each in everyone)
+    sources = "reconstructed from events (in-memory consumer)" if is_rebuilt else SOURCES
+    headline = write_headline(state, stream, ranked[0] if plan else None)
+    scene = blank_scene(state, "acks", TITLE, sources, *headline)
+    if stream is None or not (plan or idle_streams(state)):
         return scene
-    lanes = Lanes(state, plan)
-    consumers = [*plan.bands, *plan.lanes]
-    content, lines = lanes.draw(), lanes.draw_boundaries()
-    layers = [*content, *lines] if plan.how == "mosaic" else [*lines, *content]
-    beside = plan.width == WIDTH
-    counters = margin.draw_heading(consumers) if beside else lanes.draw_counters()
-    marks = [lanes.draw_settled_area(), *lanes.draw_axis(), *layers, *counters]
-    bottom = lanes.bottom
-    omitted = describe_omissions(plan)
-    card = build_card(state, plan.width, bottom + 24)
-    if card is not None:
-        key = f"msg/{card.consumer.stream}/{card.seq}@{card.consumer.name}"
-        # The card's pointer skips the counters below a lane.
-        counters_y = lanes.counters_y.get(card.consumer.key)
-        gap = (counters_y - 6, bottom + 2) if counters_y is not None else None
-        marks += card.draw(lanes.places.get(key), 28 if key in lanes.below else 17, gap)
-        bottom = card.bottom
-    if omitted:
-        bottom += 22
-        omitted = shorten(omitted, min(700, plan.width - 48), "t12")
-        marks.append(label("left-out", 24, bottom, omitted, "t12 ink3"))
-    for name in other_streams(state, plan.stream.name):
-        bottom += 22
-        marks.append(_draw_other_stream(state, plan.width, name, bottom))
-    scene.marks, scene.height, scene.legend = marks, bottom + 22, legend(state, plan)
-    scene.controls = build_controls(state, consumers[::-1])
-    if any(mark.key.startswith("pending/") and mark.key.endswith("/feet") for mark in walk(content)):
-        scene.legend.append(Legend("edge ink", "line", "bracket: ack pending (of max_ack_pending)"))
+    drawn = _choose_drawn(state, stream, ranked, events)
+    held, workers = list_held(state, drawn), list_workers(state, drawn[0]) if drawn else []
+    rate = draw_rate(state, state.arrivals, stream.name)
+    wishes = _list_wishes(
+        state, stream, drawn, events, [seq for _, seq in held[:1]], is_busy=rate is not None
+    )
+    columns = choose_columns(stream, stream.last, measure_row(state), wishes)
+    # The rows keep their order when the focus moves.
+    rows = [
+        draw_consumer(state, each, columns, held, is_alone=len(drawn) == 1)
+        for each in everyone
+        if any(each is other for other in drawn)
+    ]
+    backlogs = None
+    if len(drawn) < len(everyone):
+        backlogs = boxes.panel("backlogs", draw_backlogs(state, everyone, lambda _: {"classes": "card"}))
+    drawing = boxes.stack(
+        draw_card("card", draw_stream(stream, columns, rate), *rows),
+        draw_workers(state, drawn[0], workers, is_named=len(drawn) > 1) if workers else None,
+        draw_replies(held, is_named=len(drawn) > 1),
+        backlogs,
+        boxes.stack(*(_draw_other_stream(state, name) for name in other_streams(state, stream.name)), gap=2),
+        gap=8,
+    )
+    # A disagreement with the server is never hidden behind More detail.
+    is_disputed = any(analysis.find_mismatches(state, each) for each in drawn)
+    sections = [draw_counters(state, drawn) if is_disputed or (state.detail and drawn) else None]
+    if state.detail and drawn:
+        history = [draw_selection(state), draw_deliveries(state, drawn[0]), draw_retries(state, drawn[0])]
+        sections = [*sections, *history] if is_disputed else [*history, *sections]
+        scene.legend = _list_legend(state, everyone)
+    sheet = boxes.lay_out(boxes.stack(drawing, *sections, gap=0), scene.width)
+    scene.height, scene.controls = sheet.bottom + 12, fetch_actions(everyone)
+    connect_workers(state, scene, sheet, workers)
+    scene.marks += sheet.marks
     return scene
 
 
-def _draw_idle_stream(state: State, name: str, y: float) -> Mark:
-    """Return a one-line mark with a stream's counts, used when there are no lanes to draw."""
-    pen, held = Pen(f"stream/{name}"), pluralize(state.streams[name].messages, "message")
-    text = f"{short_name(name)}: {held}, {format_stream_counts(state, name)}"
-    pen.label("words", 24, y, shorten(text, state.width - 48, "t12"), "t12 ink3")
-    return pen.group(f"{text}.")
+def _rank(state: State, consumers: list[Consumer]) -> list[Consumer]:
+    """Return the consumers with the selected one first, then those with problems, then by their backlogs."""
+    selection = analysis.parse_selection(state)
+
+    def rate(consumer: Consumer) -> tuple[bool, int, int]:
+        is_selected = state.selection == f"backlog/{consumer.key}" or consumer.name in (selection or ())[2:]
+        severity = analysis.severity(state, consumer)
+        return is_selected, severity * (severity >= analysis.RETRYING), count_backlog(state, consumer)
+
+    return sorted(consumers, key=rate, reverse=True)
 
 
-def describe_omissions(plan: Plan) -> str:
-    """Return the footnote on omitted or merged sequences and reconstructed consumers; "" if none."""
-    parts = []
-    if plan.before:
-        first = max(1, min(plan.stream.first, plan.before))
-        is_done = all(plan.before <= consumer.floor for consumer in (*plan.lanes, *plan.bands))
-        place = "below the ack floor and " * is_done
-        parts.append(f"messages {format_int(first)} to {format_int(plan.before)} are {place}not shown")
-    gaps = [c for c in plan.columns if c.a != c.b] if plan.how == "cells" else []
-    if gaps:
-        ranges = ", ".join(f"{format_int(c.a)} to {format_int(c.b)}" for c in gaps[:4])
-        parts.append(f"… stands for {ranges}" + (" and more" if len(gaps) > 4 else ""))
-    if plan.how == "mosaic" and plan.size > 1:
-        parts.append(f"each column covers {format_int(plan.size)} sequence numbers")
-    rebuilt = [c for c in plan.lanes if c.reconstructed]
-    if rebuilt and len(rebuilt) < len(plan.lanes):
-        parts.append(
-            f"{', '.join(short_name(c.name) for c in rebuilt)}: in memory, reconstructed from events"
-        )
-    return "; ".join(parts)
+def _choose_drawn(
+    state: State, stream: Stream, ranked: list[Consumer], events: list[Observation]
+) -> list[Consumer]:
+    """Return the consumers that get a row of dots. The first is the one whose workers are shown."""
+    names = [each.consumer for each in events[:1] if each.stream == stream.name and each.seqs]
+    if not state.selection:
+        ranked = sorted(ranked, key=lambda each: each.name not in names)
+    return ranked if can_draw_dots(stream, ranked) else ranked[:1]
 
 
-def _draw_other_stream(state: State, width: int, name: str, y: float) -> Mark:
-    """Return the one-line "Also …" mark for a stream that is not in focus."""
-    pen, text = Pen(f"stream/{name}"), f"Stream {short_name(name)}: {format_stream_counts(state, name)}"
-    pen.label("words", 24, y, shorten(text, min(700, width - 48), "t12"), "t12 ink3")
-    return pen.group(f"{text}. To show it: {command('%natslab view acks', short_name(name))}")
+def _list_wishes(
+    state: State,
+    stream: Stream,
+    consumers: list[Consumer],
+    events: list[Observation],
+    targets: list[int],
+    *,
+    is_busy: bool,
+) -> Iterator[Wish]:
+    """Yield the wishes for columns, and end with the neighbours of the oldest unfinished message."""
+    yield from wish_for_headline(state, events, stream.name)
+    yield from single_out(targets)
+    for consumer in consumers[:1]:
+        yield from single_out(analysis.blocking_seqs(consumer)[:1])
+        yield from single_out(cell.seq for cell in analysis.overdue_cells(state, consumer)[:2])
+    if is_busy:
+        yield from ((cut,) for each in consumers for cut in (each.floor, each.delivered, stream.first - 1))
+        return
+    yield from wish_for_progress(consumers[:1])
+    yield (stream.first - 1,)
+    for consumer in consumers:
+        yield from single_out(cell.seq for cell in islice(reversed(list_retried(consumer)), 3))
+    yield from wish_for_progress(consumers[1:])
+    anchor = min(max(consumers[0].floor + 1, stream.first), stream.last) if consumers else stream.last
+    for step in range(20):
+        yield from single_out((anchor + 2 * step, anchor + 2 * step + 1, anchor - step - 1))
 
 
-def legend(state: State, plan: Plan) -> list[Legend]:
-    """Return a legend entry for each message state present, counted over the drawn consumers."""
-    totals = [compute_totals(state, c) for c in [*plan.lanes, *plan.bands]]
-    inferred = naks = spent = 0
-    for consumer in [*plan.lanes, *plan.bands]:
-        inferred += sum(consumer.shown(cell, state.now) == "expired" for cell in unsettled_cells(consumer))
-        spent += sum(cell.state == "nak" and consumer.last_chance(cell) for cell in unsettled_cells(consumer))
-    if plan.expanded is not None and plan.how == "cells":
-        for cell in plan.expanded.cells.values():
-            if cell.seq > plan.expanded.floor:
-                inferred += sum(a.end == "expired" and a.n < cell.attempt for a in cell.attempts)
-                naks += sum(a.end == "nak" and a.n < cell.attempt for a in cell.attempts)
-    # Earlier attempts are triangles too, so they need an entry even if no retry is pending.
-    retry = sum(t.retry for t in totals) - spent or naks or inferred
-    acked = "acked" + ", at least" * any(t.unknown for t in totals)
-    unasked = sum(compute_totals(state, c).acked for c in (*plan.lanes, *plan.bands) if c.ack == "none")
-    unknown = "no longer pending" + ", at most" * any(t.unknown and not t.is_exact for t in totals)
-    entries = [
-        Legend("done fill", "tick", acked, sum(t.acked for t in totals) - unasked),
-        Legend("done fill", "tick", "needed no ack", unasked),
-        Legend("flight fill", "half", "ack pending", sum(t.flight for t in totals)),
-        Legend("retry fill", "triangle", "nak or timeout", retry),
-        Legend("dead fill", "cross", "terminated", sum(t.terminated for t in totals)),
-        Legend("dead fill", "square", "reached max_deliver", sum(t.exhausted for t in totals)),
-        Legend("dead fill", "square", "nak of the last delivery", spent),
-        Legend("line fill", "circle", "removed", sum(t.removed for t in totals)),
-        Legend("ink3 edge none dash", "ring", unknown, sum(t.unknown for t in totals)),
-        Legend("stored edge none", "ring", "pending", sum(t.stored for t in totals)),
-        Legend("retry fill inferred", "triangle", "≈ inferred", inferred),
-    ]
-    return [e for e in entries if e.count]
+def _draw_other_stream(state: State, name: str) -> Element:
+    """Return a line about a stream that is not in focus."""
+    count = pluralize(state.streams[name].messages, "message")
+    text = f"Stream {short_name(name)}: {count}, {format_stream_counts(state, name)}"
+    title = f"{text}. To show it: {command('%natslab view acks', short_name(name))}"
+    line = boxes.text(f"stream/{name}/words", text, parts.COUNT)
+    return boxes.group(f"stream/{name}", line, title=title, opens=["acks", name])
+
+
+def _list_legend(state: State, consumers: list[Consumer]) -> list[Legend]:
+    """Return a legend entry for each state that occurs. The rows of dots have the counts."""
+    totals = [(each.ack == "none", compute_totals(state, each)) for each in consumers]
+    entries = {
+        ("done fill", "acked"): any(t.acked and not is_unasked for is_unasked, t in totals),
+        ("done fill", "delivered"): any(t.acked and is_unasked for is_unasked, t in totals),
+        ("flight fill", "ack pending"): any(t.flight for _, t in totals),
+        ("retry fill", "nak or timeout"): any(t.retry for _, t in totals)
+        or any(map(list_retried, consumers)),
+        ("dead fill", "given up"): any(t.terminated or t.exhausted for _, t in totals),
+        ("edge stored base-panel2", "pending"): any(t.stored for _, t in totals),
+    }
+    return [Legend(classes, "circle", word) for (classes, word), occurs in entries.items() if occurs]

@@ -10,6 +10,7 @@ from natslab.tape.ledger.cache import per_render
 from natslab.tape.ledger.outcomes import count_outcomes
 from natslab.tape.ledger.records import MAX_TRACKED, SETTLED, Cell, Consumer, Ledger
 from natslab.tape.ledger.stream import Stream
+from natslab.views._arrivals import Arrivals
 from natslab.views._change import Change
 from natslab.views._contract import ViewState
 
@@ -44,6 +45,7 @@ class State(ViewState, kw_only=True):
     """The state of the acks view: all streams and consumers, or those that `of` names."""
 
     change: Change = msgspec.field(default_factory=Change)
+    arrivals: Arrivals = {}
 
     @property
     @per_render
@@ -129,26 +131,14 @@ def compute_totals(state: State, consumer: Consumer) -> Totals:
 
 
 @per_render
-def has_only_acks_without_cells(state: State, consumer: Consumer) -> bool:
-    """Return whether the counts show that every finished message without a cell was acked."""
-    has_other_ends = any(count for outcome, count in consumer.retired.items() if outcome != "acked")
-    return not (has_other_ends or compute_totals(state, consumer).unknown or consumer.unlisted)
+def list_retried(consumer: Consumer) -> list[Cell]:
+    """Return the cells of the messages that were delivered more than once, oldest first."""
+    return [cell for cell in consumer.cells.values() if cell.attempt > 1]
 
 
 def is_certainly_stored(stream: Stream, seq: int) -> bool:
     """Return whether a stream holds a message, and has lost none of which only the number is known."""
     return stream.holds(seq) and not stream.unlocated
-
-
-def find_drawn_state(state: State, consumer: Consumer, seq: int) -> str:
-    """Return a message's status at `state.now`, with "acked" for a settled one if the counts prove that."""
-    if (cell := consumer.cells.get(seq)) is not None:
-        return consumer.shown(cell, state.now)
-    status = state.status(consumer, seq)
-    is_acked = (
-        status == "settled" and seq >= consumer.resumes and has_only_acks_without_cells(state, consumer)
-    )
-    return "acked" if is_acked else status
 
 
 def start(of: tuple[str, ...] = ()) -> State:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, format_elapsed, format_int, join_names, natural_key, pluralize
+from natslab._util.text import command, format_int, join_names, natural_key, pluralize
 from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.ledger.records import Cell, Consumer
@@ -15,7 +15,7 @@ from natslab.views._contract import (
 )
 from natslab.views._counts import Count
 from natslab.views.acks import analysis
-from natslab.views.acks.plan import Plan, build_plan
+from natslab.views.acks.plan import Plan, build_plan, list_cells
 from natslab.views.acks.state import State, Totals, compute_totals, is_certainly_stored, unsettled_cells
 
 MAX_LISTED_CLIENTS = 50
@@ -49,21 +49,10 @@ def format_messages(seqs: list[int]) -> str:
 @with_render_scope
 def describe(state: State) -> tuple[str, str]:
     """Return the headline and the note about what matters most now, without times."""
-    return _summarize(state, timed=False)
-
-
-@with_render_scope
-def describe_timed(state: State) -> tuple[str, str]:
-    """Return the headline and the note for the scene, including the time left to the next deadline."""
-    return _summarize(state, timed=True)
-
-
-def _summarize(state: State, *, timed: bool) -> tuple[str, str]:
-    """Return (headline, note) for the most serious condition; `timed` adds the time to the next deadline."""
     plan = build_plan(state)
     if plan is None:
         return _describe_empty(state)
-    consumers = [*plan.lanes[::-1], *plan.bands[::-1]]
+    consumers = plan.consumers
     names = [c.stream for c in consumers[:1]] + [c.key for c in consumers]
     stale_note = describe_staleness(state, [c.place for c in consumers], names)
     if stale_note:
@@ -73,8 +62,8 @@ def _summarize(state: State, *, timed: bool) -> tuple[str, str]:
             problem = check(state, consumer)
             if problem is not None:
                 sentence, note = problem
-                return sentence, " ".join(s for s in (note, _describe_deadline(state, consumers, timed)) if s)
-    return _describe_healthy(state, plan, consumers, timed)
+                return sentence, " ".join(s for s in (note, _describe_deadline(state, consumers)) if s)
+    return _describe_healthy(state, plan, consumers)
 
 
 def _describe_stale(state: State, plan: Plan, consumers: list[Consumer], stale_note: str) -> tuple[str, str]:
@@ -84,7 +73,7 @@ def _describe_stale(state: State, plan: Plan, consumers: list[Consumer], stale_n
             problem = check(state, consumer)
             if problem is not None:
                 return problem[0], stale_note
-    return _describe_healthy(state, plan, consumers, timed=False)[0], stale_note
+    return _describe_healthy(state, plan, consumers)[0], stale_note
 
 
 def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
@@ -191,8 +180,8 @@ def describe_reset(state: State, consumer: Consumer) -> tuple[str, str] | None:
     )
 
 
-def _describe_deadline(state: State, consumers: list[Consumer], timed: bool) -> str:
-    """Return a sentence naming the consumers' next ack deadline, or ""; `timed` adds the time left."""
+def _describe_deadline(state: State, consumers: list[Consumer]) -> str:
+    """Return a sentence naming the consumers' next ack deadline, or ""."""
     ends = [
         (soonest[0], c, soonest[1])
         for c in consumers
@@ -200,13 +189,12 @@ def _describe_deadline(state: State, consumers: list[Consumer], timed: bool) -> 
     ]
     if not ends:
         return ""
-    end, consumer, cell = min(ends, key=lambda e: (e[0], e[2].seq))
+    _, consumer, cell = min(ends, key=lambda e: (e[0], e[2].seq))
     owner = f" on {short_name(consumer.name)}" if len(consumers) > 1 and consumer is not consumers[0] else ""
-    when = f" in {format_elapsed(end - state.now)}" if timed and end - state.now >= 0.05 else ""
-    return f"Next ack deadline: message {format_int(cell.seq)}{owner}{when}."
+    return f"Next ack deadline: message {format_int(cell.seq)}{owner}."
 
 
-def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> tuple[str, str]:
+def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer]) -> tuple[str, str]:
     """Return (headline, note) for consumers without problems: acks pending, nothing delivered, or done."""
     consumers = [*consumers, *plan.more]  # the sentences are about those that are not drawn, too
     waiting = [c for c in consumers if c.pending]
@@ -220,7 +208,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
             for c in unsettled_cells(waiting[0])
             if c.state == "nak" and c.last is not None and c.last.delay and not waiting[0].last_chance(c)
         ]
-        note = _describe_deadline(state, consumers, timed)
+        note = _describe_deadline(state, consumers)
         if not note and delayed:
             note = f"{format_messages(sorted(delayed))} will be redelivered after the nak delay."
         return first_fitting(*(f"{join_names(variant)}." for variant in variants)), note
@@ -403,34 +391,6 @@ def format_attempt(consumer: Consumer, attempt: int) -> str:
     return f"{attempt} of {consumer.max_deliver}" if consumer.max_deliver > 0 else str(attempt)
 
 
-def listed_cells(plan: Plan, consumer: Consumer) -> list[Cell]:
-    """Return the visible cells that get a table row: those above the floor, exhausted or pending."""
-    shown = [consumer.cells.get(c.a) for c in plan.singles]
-    return [
-        c for c in shown if c is not None and (c.seq > consumer.floor or c.state == "exhausted" or c.waits)
-    ]
-
-
-def pinned_cells(state: State, plan: Plan, consumer: Consumer) -> list[Cell]:
-    """Return the few cells that a mosaic shows individually, by sequence; [] for other layouts.
-
-    They are some exhausted and overdue cells, the one with the next deadline, and the selected one.
-    """
-    if plan.how != "mosaic":
-        return []
-    cells = [consumer.cells[s] for s in analysis.blocking_seqs(consumer)[:4]]
-    cells += [consumer.cells[s] for s in analysis.exhausted_seqs(consumer)[:4]]
-    cells += analysis.overdue_cells(state, consumer)[:4]
-    soonest = analysis.next_deadline(state, consumer)
-    if soonest is not None:
-        cells.append(soonest[1])
-    selection = analysis.parse_selection(state)
-    if selection is not None and selection[2] == consumer.name and selection[1] in consumer.cells:
-        cells.append(consumer.cells[selection[1]])
-    unique = {c.seq: c for c in cells if c.seq >= plan.columns[0].a}
-    return [unique[s] for s in sorted(unique)]
-
-
 @with_render_scope
 def table(state: State) -> Table:
     """Return the table: a row per consumer, per notable message of it, and per stream not drawn."""
@@ -439,14 +399,12 @@ def table(state: State) -> Table:
     keys: list[str] = []
     plan = build_plan(state)
     if plan is not None:
-        for consumer in [*plan.lanes[::-1], *plan.bands[::-1]]:
+        cells = list_cells(state, plan)
+        for consumer in plan.consumers:
             counts = format_counts(state, consumer, for_table=True)
             rows.append([consumer.name, "", counts, "", _list_clients(consumer), ""])
             keys.append(f"lane/{consumer.key}")
-            cells = (
-                listed_cells(plan, consumer) if plan.how == "cells" else pinned_cells(state, plan, consumer)
-            )
-            for cell in cells:
+            for cell in cells[consumer.name]:
                 last = cell.last
                 rows.append(
                     [

@@ -1,100 +1,157 @@
-"""The workers of a consumer at the simple level: who holds which message, and who is dead."""
+"""The workers of a consumer: who holds which message, who is slow, and who is dead."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import islice
+from statistics import median
 
-from natslab._util.text import format_int, natural_key
-from natslab.drawing.pen import Pen
-from natslab.drawing.shapes import px
-from natslab.drawing.text import fit, short_name, text_width
+from natslab._util.text import format_int, format_wait, natural_key
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element, Sheet
+from natslab.drawing.scene import RECENTLY, Flight, Scene
+from natslab.drawing.shapes import points_path
 from natslab.tape.ledger.records import Consumer
-from natslab.tape.observations.observation import format_seqs, is_user, merge_ranges
+from natslab.tape.observations.observation import MIN_PACE, is_user
+from natslab.views import _parts as parts
 from natslab.views._consumer_rows import is_abandoned
 from natslab.views._counts import Count
-from natslab.views.acks.state import State, unsettled_cells
+from natslab.views.acks.state import State, list_retried, unsettled_cells
 
 MIN_BURST = 100  # deliveries to one worker, beyond which a burst may only have been counted
-MAX_WORKERS, MAX_WIDTH, HEIGHT, GAP, EDGE = 4, 170, 58, 8, 24
+MAX_WORKERS, MAX_DOTS = 4, 4
+MAX_TIMED = 300  # the newest messages, whose times give the workers' pace
+SLOW = 3  # times the fastest worker's time, from which a worker is called slow
+_GUTTER = 28.0
 
-#: The states of a worker's message, each with its label and the style of its line.
-_STYLES = {
-    "held": ("holds", "edge flight"),
-    "again": ("holds", "edge retry"),
-    "abandoned": ("never acked", "edge dead dash"),
-    "overdue": ("overdue:", "edge ink3 dash"),
-}
+#: What a worker has done with a message that it has not answered -> the colour of its dot
+_COLOURS = {"holds": "flight", "overdue": "retry", "never acked": "retry"}
 
 
-def _find_holdings(state: State, consumer: Consumer) -> dict[str, dict[int, str]]:
-    """Return each named worker's unanswered deliveries of pending messages: sequence -> a key of _STYLES."""
-    holdings: dict[str, dict[int, str]] = {name: {} for name in consumer.clients if not is_user(name)}
-    for cell in unsettled_cells(consumer):
-        for attempt in cell.attempts if cell.waits else ():
-            if attempt.client in holdings and attempt.end in ("", "expired"):
-                status = "again" if attempt.n > 1 else "held"
-                if attempt is cell.last and is_abandoned(state, consumer, cell.seq):
-                    status = "abandoned"
-                elif attempt is not cell.last or consumer.shown(cell, state.now) == "expired":
-                    status = "overdue"
-                holdings[attempt.client][cell.seq] = status
-    return holdings
+@dataclass
+class Worker:
+    """A named client of a consumer. `unanswered` maps a sequence to a key of _COLOURS."""
+
+    key: str
+    name: str
+    deliveries: Count
+    fate: str = ""
+    unanswered: dict[int, str] = field(default_factory=dict)
+    times: list[float] = field(default_factory=list)  # seconds from each recent delivery to its ack
+    latest: tuple[float, int, int] = (-RECENTLY, 0, 0)  # time, sequence and attempt of its newest delivery
+
+    @property
+    def pace(self) -> float:
+        """Its median time in seconds from a delivery to the ack; 0 if none was seen."""
+        return median(self.times) if self.times else 0.0
 
 
-def _describe_holding(held: dict[int, str], width: float, is_partial: bool) -> str:
-    """Return a worker's newest kind of unacked messages, such as "holds #1 and 2", to fit `width` pixels."""
-    if held and is_partial:
-        return f"{len(held)}+ unacked"
-    for word, _ in _STYLES.values():
-        if seqs := [(seq, seq) for seq, status in held.items() if _STYLES[status][0] == word]:
-            listed = format_seqs(merge_ranges(seqs)).replace("messages ", "#").replace("message ", "#")
-            is_short = listed and text_width(f"{word} {listed}", "t12") <= width
-            return f"{word} {listed}" if is_short else f"{len(seqs)} unacked"
-    return ""
-
-
-def draw_workers(
-    pen: Pen, state: State, consumer: Consumer, columns: Mapping[int, float], start: float, top: float
-) -> float:
-    """Draw a box at y = `top` for each worker, and return the y below them; 0 if no worker has a name.
-
-    A line leads to it from each of its messages, which `columns` places at y = `start`.
-    """
-    if not (holdings := _find_holdings(state, consumer)):
-        return 0
-    names = sorted(sorted(holdings, key=lambda name: not holdings[name])[:MAX_WORKERS], key=natural_key)
-    width = min(MAX_WIDTH, (state.width - 2 * EDGE + GAP) / len(names) - GAP)
-    absent = state.observed.context.absent if state.observed else {}
+def list_workers(state: State, consumer: Consumer) -> list[Worker]:
+    """Return a consumer's named workers: first those that are dead or hold messages, then the slowest."""
     has_unseen = consumer.dseq > sum(consumer.clients.values())
-    for i, name in enumerate(names):
-        x, box, held = (
-            EDGE + i * (width + GAP) + width / 2,
-            Pen(f"worker/{consumer.key}/{name}"),
-            holdings[name],
+    workers = {
+        name: Worker(f"worker/{consumer.key}/{name}", name, Count(n, not (has_unseen and n >= MIN_BURST)))
+        for name, n in consumer.clients.items()
+        if not is_user(name)
+    }
+    if not workers:
+        return []
+    for cell in islice(reversed(consumer.cells.values()), MAX_TIMED):
+        for attempt in cell.attempts:
+            if (worker := workers.get(attempt.client)) and attempt.t >= 0 and not attempt.inferred:
+                worker.latest = max(worker.latest, (attempt.t, cell.seq, attempt.n))
+                if attempt.end == "acked" and attempt.by == attempt.client:
+                    worker.times.append(max(0.0, attempt.ended - attempt.t))
+    absent = state.observed.context.absent if state.observed else {}
+    for name, worker in workers.items():
+        worker.fate = (
+            "killed"
+            if absent.get(name) == "killed"
+            else absent.get(state.ledger.names.find_program(name), "")
         )
-        for seq in sorted(held.keys() & columns.keys()):
-            d = f"M{px(columns[seq])} {px(start)}V{px(top - 26)}L{px(x)} {px(top)}"
-            box.path(f"line/{seq}", d, f"{_STYLES[held[seq]][1]} none", 1.5)
-        fate = absent.get(state.ledger.names.find_program(name), "")
-        fate = "killed" if absent.get(name) == "killed" else fate
-        fate = "disconnected" * bool(held) if fate == "closed" else fate
-        is_partial = has_unseen and consumer.clients[name] >= MIN_BURST
-        total = format_int(consumer.clients[name]) + "+" * is_partial
-        count = "1 delivery" if total == "1" else f"{total} deliveries"
-        if held:  # it could be taken for the attempts of that message
-            count = f"got {total} in total"
-        paint = "edge dead dash base-panel" if fate else "edge ink3 base-raised"
-        box.rect("box", x - width / 2, top, width, HEIGHT, paint, 8)
-        box.label("name", x, top + 18, fit(name, width - 8, "t13 w6", 2), "t13 w6 middle")
-        lines = [line for line in (fate, _describe_holding(held, width - 6, is_partial), count) if line]
-        for row, line in enumerate(lines[:2]):
-            font = "t12 w6" if line == fate else "t12 ink2"
-            box.label(str(row), x, top + 35 + 15 * row, line, f"{font} middle", max_width=width - 6)
-        facts = {"deliveries": consumer.clients[name], "unacked": len(held)} | (
-            {"state": fate} if fate else {}
+    for cell in (*list_retried(consumer)[-MAX_TIMED:], *unsettled_cells(consumer)):
+        for attempt in cell.attempts:
+            if not (worker := workers.get(attempt.client)) or attempt.end not in ("", "expired"):
+                continue
+            if not cell.waits:
+                if worker.fate == "killed" and attempt is not cell.last and not consumer.was_fast:
+                    worker.unanswered[cell.seq] = "never acked"
+            elif attempt is cell.last and is_abandoned(state, consumer, cell.seq):
+                worker.unanswered[cell.seq] = "never acked"
+            else:
+                is_late = attempt is not cell.last or consumer.shown(cell, state.now) == "expired"
+                worker.unanswered[cell.seq] = "overdue" if is_late else "holds"
+    for worker in workers.values():
+        worker.fate = "disconnected" * bool(worker.unanswered) if worker.fate == "closed" else worker.fate
+    fastest = _find_fastest(list(workers.values()))
+    return sorted(workers.values(), key=lambda w: (not w.fate, not _is_slow(w, fastest), not w.unanswered))
+
+
+def _find_fastest(workers: list[Worker]) -> float:
+    return min((each.pace for each in workers if each.times), default=0.0)
+
+
+def _is_slow(worker: Worker, fastest: float) -> bool:
+    return len(worker.times) > 1 and worker.pace >= SLOW * max(fastest, MIN_PACE)
+
+
+def draw_workers(state: State, consumer: Consumer, workers: list[Worker], *, is_named: bool) -> Element:
+    """Return a card for each of the first workers, and the totals of the rest."""
+    shown, rest = sorted(workers[:MAX_WORKERS], key=lambda w: natural_key(w.name)), workers[MAX_WORKERS:]
+    slowest, fastest = max(each.pace for each in shown), _find_fastest(workers)
+    rows = [boxes.text("workers", f"Workers of {consumer.name}" * is_named, parts.REMARK)]
+    rows += [_draw_worker(each, slowest, is_slow=_is_slow(each, fastest)) for each in shown]
+    if rest:
+        is_complete = not consumer.has_more_clients
+        total = Count(
+            sum(w.deliveries.n for w in rest), is_complete and all(w.deliveries.is_exact for w in rest)
         )
-        pen.add(box.group(f"{short_name(name)}: {', '.join(lines)}.", state=facts))
-    if more := len(holdings) - len(names):
-        text = f"and {Count(more, not consumer.has_more_clients).format('more worker')}"
-        pen.label("more/workers", EDGE, top + HEIGHT + 16, text, "t12 ink3")
-    return top + HEIGHT + 18 * bool(more)
+        text = f"{Count(len(rest), is_complete).format('more worker')} got {total.format()}"
+        rows.append(boxes.text("more/workers", text, parts.COUNT))
+    return boxes.pad(boxes.stack(*rows, gap=6), _GUTTER)
+
+
+def _draw_worker(worker: Worker, slowest: float, *, is_slow: bool) -> Element:
+    """Return a worker's card. Its bar is its pace out of `slowest` seconds."""
+    key, count = worker.key, worker.deliveries
+    # "2 deliveries" beside a message could be taken for the attempts of that message.
+    total = f"got {count.format()} in total"
+    lines = [parts.heading(key, worker.name, remark=worker.fate or "slow" * is_slow, count=total)]
+    if worker.times and slowest >= MIN_PACE:
+        time = format_wait(round(worker.pace * 1e9))
+        text = boxes.text(f"{key}/pace", f"{time} to ack", "t12 w6" if is_slow else parts.REMARK, "end")
+        lines.append(boxes.row((parts.bar(f"{key}/bar", worker.pace / slowest, "flight"), None), (text, 108)))
+    holdings: list[Element] = []
+    for word, colour in _COLOURS.items():
+        if seqs := sorted(seq for seq, each in worker.unanswered.items() if each == word):
+            more = Count(len(seqs) - MAX_DOTS, count.is_exact)
+            holdings.append(boxes.text(f"{key}/{word}", word, parts.REMARK))
+            holdings += [parts.dot(f"{key}/holding/{seq}", str(seq), colour) for seq in seqs[:MAX_DOTS]]
+            holdings.append(
+                boxes.text(f"{key}/{word}/more", f"and {more.format()} more" * (more.n > 0), parts.REMARK)
+            )
+    details: dict[str, object] = {"deliveries": count.n, "unacked": len(worker.unanswered)}
+    details |= {"state": worker.fate} if worker.fate else {}
+    title = f"{worker.name} {total}."
+    if worker.times:
+        title += " Its time is the median from a delivery to the ack, over its recent messages."
+    paint = "edge dead base-ground dash" if worker.fate else parts.CLIENT
+    box = boxes.panel(f"{key}/box", boxes.stack(*lines, boxes.wrap(*holdings), gap=2), paint, padding=(12, 6))
+    return boxes.group(key, box, title=title, state=details)
+
+
+def connect_workers(state: State, scene: Scene, sheet: Sheet, workers: list[Worker]) -> None:
+    """Add the line from the stream's card to each worker, and a dot on it for a recent delivery."""
+    for worker in sorted(workers[:MAX_WORKERS], key=lambda each: "holds" in each.unanswered.values()):
+        source, target = sheet.frames["card"], sheet.frames[worker.key]
+        x, y = source.left + 13, target.top + 16
+        points = [(x, source.bottom), (x, y), (target.left, y)]
+        is_taken = "holds" in worker.unanswered.values()
+        scene.marks.append(parts.connector(f"way/{worker.key}", points, is_taken=is_taken))
+        t, seq, attempt = worker.latest
+        if state.now - t < RECENTLY and state.change.kind in ("delivered", "redelivered", "working"):
+            key, d = f"fly/{worker.key}/{seq}/{attempt}", points_path(points)
+            title = f"Message {format_int(seq)} is delivered to {worker.name}."
+            scene.flights.append(
+                Flight(key=key, d=d, x=target.left, y=y, t0=t, t1=t, r=6, seconds=0.3, title=title)
+            )

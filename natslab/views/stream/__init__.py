@@ -1,8 +1,7 @@
 """The stream view: which messages a stream keeps, which were removed, and why.
 
 A stream stores messages under increasing sequences until a limit, an ack or a user removes them.
-Columns are sequences, and rows ("shelves") are subjects. A "blade" marks a limit that removes the oldest
-messages, and a "gate" one that refuses new messages. A "ghost" is the outline of a removed message.
+Columns are sequences, and rows ("shelves") are subjects. A dashed outline is a removed message.
 
 For lessons:
 
@@ -21,18 +20,19 @@ For lessons:
 
 from natslab.views.stream.fold import fold
 from natslab.views.stream.graph import dot
-from natslab.views.stream.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw, table
+from natslab.views.stream.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.stream.readers import Hand, Reader
+from natslab.views.stream.rows import table
 from natslab.views.stream.state import Answer, Gone, Limits, Range, Slot, State, Stream, start
 from natslab.views.stream.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.stream.summary import describe
 
 __all__ = [
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
-    "WIDE_SIMPLE",
     "Answer",
     "Gone",
     "Hand",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.tape.reports import StreamConfig, StreamReport, decode_report
+from natslab.views._arrivals import record_arrivals
 from natslab.views._contract import fold_common
 from natslab.views.stream.labels import follow_record, forget_lost, label_removed, label_stored
 from natslab.views.stream.state import (
@@ -33,6 +34,7 @@ def fold(state: State, event: Event) -> None:
     A server that comes up sets `has_restarted` on the single-replica streams that it may host.
     """
     fold_common(state, event)
+    record_arrivals(state, state.arrivals)
     if isinstance(event, Store):
         if stream := _find_stream(state, event.stream):
             _on_store(state, stream, event)

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab._util.text import format_int
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table
 from natslab.views._counts import Count
 from natslab.views.stream.jobs import describe_jobs
-from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves
+from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves, choose_columns
 from natslab.views.stream.reasons import LONG_REASONS, VACANCIES
-from natslab.views.stream.state import Stream
+from natslab.views.stream.state import State, Stream
 from natslab.views.stream.summary import (
+    MAX_CARDS,
     describe_end,
     describe_other_subjects,
     describe_removal,
@@ -25,9 +26,38 @@ from natslab.views.stream.summary import (
     next_to_expire,
 )
 
+MAX_MESSAGES, FEW_MESSAGES = 24, 13
 
-def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:
-    """Yield (mark key, cells) for a stream, its shelves (if `large`), its drawn columns and its consumers."""
+
+def table(state: State) -> Table:
+    """Return the table: rows for each stream, its oldest and newest messages, and its consumers.
+
+    A single stream also gets a row per subject; several get a totals row instead.
+    """
+    shown, rows = state.shown, []
+    if len(shown) > 1:
+        total = pluralize(sum(each.messages for each in shown), "message")
+        rows.append(("streams", ["all", f"{len(shown)} streams", "", total, ""]))
+    for stream in shown[:MAX_CARDS]:
+        rows += _list_rows(stream, _list_columns(stream, shown), len(shown) == 1)
+    if rest := shown[MAX_CARDS:]:
+        total = pluralize(sum(each.messages for each in rest), "message")
+        rows.append(("more/streams", [f"{len(rest)} more", "", "", total, ""]))
+    columns = ["stream", "item", "subject", "state", "details"]
+    return Table(columns, [cells for _, cells in rows], [key for key, _ in rows])
+
+
+def _list_columns(stream: Stream, shown: list[Stream]) -> list[Column]:
+    """Return the messages and ranges that get a row. Several streams get fewer each."""
+    if len(shown) == 1:
+        return choose_columns(stream, MAX_MESSAGES)
+    lists = [choose_columns(each, FEW_MESSAGES, 2) for each in shown[:MAX_CARDS]]
+    are_short = all(len(each) <= 10 and all(c.kind != "rest" for c in each) for each in lists)
+    return choose_columns(stream, FEW_MESSAGES if are_short or len(shown) > 4 else MAX_MESSAGES, 2)
+
+
+def _list_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:
+    """Yield (mark key, cells) for a stream, its shelves (if `large`), its columns and its consumers."""
     name = sanitize_text(stream.name)
     if not stream.exists:
         yield (
@@ -115,12 +145,3 @@ def _describe_vacancy(stream: Stream, column: Column) -> list[str]:
     """Return the cells "state" and "details" of a column without messages."""
     gone = stream.explain_vacancy(column.first, column.last)
     return [VACANCIES[gone.why][0], ""] if gone.why in VACANCIES else ["removed", describe_removal(gone)]
-
-
-def make_table(rows: list[tuple[str, list[str]]]) -> Table:
-    """Return the stream view's Table from (mark key, cells) pairs."""
-    return Table(
-        columns=["stream", "item", "subject", "state", "details"],
-        rows=[cells for _, cells in rows],
-        keys=[key for key, _ in rows],
-    )

@@ -8,6 +8,7 @@ import msgspec
 from msgspec.structs import replace
 
 from natslab.tape.event import ABSENT, SKIPPED
+from natslab.views._arrivals import Arrivals
 from natslab.views._change import Change
 from natslab.views._contract import ViewState
 from natslab.views._counts import Count, StreamLabels
@@ -294,6 +295,7 @@ class State(ViewState, kw_only=True):
 
     streams: dict[str, Stream] = {}
     change: Change = msgspec.field(default_factory=Change)
+    arrivals: Arrivals = {}
 
     def __post_init__(self) -> None:
         self.ledger.of, self.ledger.history = () if self.of[1:] else self.of, MAX_DELIVERIES
