@@ -13,6 +13,7 @@ from natslab.drawing.scene import Mark
 from natslab.tape.ledger.records import Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.views import _parts as parts
+from natslab.views._columns import SHORT_STREAM
 from natslab.views._consumer_rows import count_progress
 from natslab.views._contract import ViewState
 from natslab.views._counts import list_some
@@ -20,7 +21,6 @@ from natslab.views._families import group_by_family
 
 MAX_BARS, MAX_OPENED = 6, 50
 MAX_DOT_ROWS = 3  # or one more, if their stream is short
-SHORT_STREAM = 30
 
 
 def can_draw_dots(stream: Stream, consumers: list[Consumer]) -> bool:
@@ -90,8 +90,10 @@ def draw_backlogs(
             if rest := members[MAX_OPENED:]:
                 text = f"{pluralize(len(rest), 'more consumer')}: {format_progress(state, rest)}"
                 rows.append(boxes.pad(boxes.text(f"{key}/rest", text, parts.COUNT), 16))
-    heading = boxes.text(f"consumers/{stream}/count", f"Backlogs of {len(consumers)} consumers", parts.REMARK)
-    return boxes.stack(heading, *rows, gap=8)
+    heading = boxes.text(
+        f"consumers/{stream}/count", f"Backlog of {pluralize(len(consumers), 'consumer')}", parts.REMARK
+    )
+    return boxes.stack(heading, *rows, gap=5)
 
 
 def _draw_row(state: ViewState, key: str, title: Element, members: list[Consumer], longest: int) -> Element:
@@ -108,5 +110,10 @@ def _draw_row(state: ViewState, key: str, title: Element, members: list[Consumer
                 )
 
     classes = "t12 w6 num" if backlog and 2 * backlog >= longest else parts.COUNT
-    count = boxes.text(f"{key}/count", format_progress(state, members), classes)
-    return boxes.stack(boxes.spread(title, count), boxes.figure(8, draw), gap=2)
+    lines = format_progress(state, members).split(" · ")[::-1]
+    count = boxes.stack(
+        *(boxes.text(f"{key}/count/{i}", t, classes, "end") for i, t in enumerate(lines)), gap=-2
+    )
+    return boxes.stack(
+        title, boxes.row((boxes.pad(boxes.figure(8, draw), top=4), None), (count, 140), align="start"), gap=0
+    )

@@ -7,6 +7,7 @@ the sequences between them share one, so that a row of any length fits on one li
 from __future__ import annotations
 
 import functools
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice, pairwise
 from typing import NamedTuple, TypeAlias
@@ -23,6 +24,7 @@ from natslab.views._contract import ViewState
 GAP = parts.DOT_PITCH - 2 * parts.DOT_RADIUS
 ROOMY = 40.0  # width of a column when there are few
 MAX_WISHES = 80
+SHORT_STREAM = 30  # sequences
 
 #: The sequences after which a column should end. A wish is granted whole or not at all.
 Wish: TypeAlias = tuple[int, ...]
@@ -112,13 +114,21 @@ def choose_columns(
             more = cuts | {cut for cut in wish if start < cut < last}
             cuts = more if len(more) > len(cuts) and fits(more) else cuts
     spans = _divide(cuts)
-    spare = (width + GAP - sum(_measure(*span) + GAP for span in spans)) / len(spans)
+    widths = [_measure(*span) for span in spans]
+    spare = width + GAP - sum(widths) - GAP * len(spans)
+    widths = [max(each, min(preferred_width, each + spare // len(spans))) for each in widths]
+    # Ranges take the rest, and a longer one takes more.
+    spare, weights = width + GAP - sum(widths) - GAP * len(spans), [math.log(b - a + 1) for a, b in spans]
     columns, left = [], 0.0
-    for span in spans:
-        needed = _measure(*span)
-        columns.append(Column(*span, left, max(needed, min(preferred_width, needed + spare // 1))))
+    for span, least, weight in zip(spans, widths, weights, strict=True):
+        columns.append(Column(*span, left, least + (spare * weight // sum(weights) if weight else 0)))
         left += columns[-1].width + GAP
     return columns
+
+
+def count_fillers(stream: Stream) -> int:
+    """Return how many ordinary messages deserve a column. Of a long stream, a few are enough."""
+    return SHORT_STREAM if stream.last - stream.start < SHORT_STREAM else 4
 
 
 def align(cells: Iterable[tuple[Column, Element | None]], min_height: float = 0) -> Element:

@@ -25,7 +25,7 @@ def draw_face(
     stretches the dot.
     """
     paint = {"stored": "edge stored base-panel2", "ghost": "ghost"}.get(colour, f"fill {colour}")
-    ink = {"stored": "", "ghost": " ink3 strike"}.get(colour, f" on {colour}")
+    ink = {"stored": "", "ghost": " ink3"}.get(colour, f" on {colour}")
     if width > 2 * r:
         pen.rect("o", x - width / 2, y - r, width, 2 * r, paint, r)
     else:

@@ -117,6 +117,8 @@ def _list_range_states(state: ViewState, consumer: Consumer, column: Column) -> 
     words = {find_known_status(state, consumer, seq).words for seq in seqs if first <= seq <= last}
     if len(cells) <= last - first and (consumer.filters or describe_partial(stream, column)):
         words.add(UNKNOWN)
+    if first <= max(consumer.delivered + 1, stream.first) and last >= stream.last > consumer.delivered:
+        words |= {"pending"} if state.ledger.count_undelivered(consumer) else set()
     return words
 
 
@@ -136,6 +138,8 @@ def draw_consumer_dots(
         if not column.is_single:
             states[column] = _list_range_states(state, consumer, column)
             cells.append((column, _draw_consumer_range(consumer, column, states[column])))
+            if not states[column].isdisjoint(COLOURS):  # it has no sign for the others
+                states[column] &= COLOURS.keys()
             continue
         status, key = find_known_status(state, consumer, column.first), f"at/{consumer.key}/{column.first}"
         states[column] = {status.words}

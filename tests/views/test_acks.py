@@ -201,7 +201,7 @@ def test_unacked_message_expires_until_max_deliver(shop: Shop) -> None:
     shop.publish(2)
     shop.fetch(2)
     state = shop.until(lambda s: cells(s) == {1: "expired", 2: "expired"})
-    assert "waits" in keyed(check_picture(state))
+    assert "lane/ORDERS/billing/waits" in keyed(check_picture(state))
     assert state.totals("ORDERS", "billing").retry == 2
     again = shop.fetch(1) + shop.fetch(1)  # each has its own timer, so one pull may get only the first
     shop.respond("ack", again[1])
@@ -221,20 +221,19 @@ def test_unacked_message_expires_until_max_deliver(shop: Shop) -> None:
     assert mentions(acks.describe(state)[1], "ack floor", 0)
 
 
-def test_shared_consumer_labels_cells_with_clients(shop: Shop) -> None:
-    """Settled cells are labelled with their client, but only if the consumer has several clients."""
+def test_each_client_has_a_lane_on_the_time_axis(shop: Shop) -> None:
     shop.consumer()
     shop.publish(7)
     shop.respond("ack", *shop.fetch(3, "ann"))
-    assert "ann" not in client_labels(check_picture(shop.wait_in_sync()))
+    assert client_labels(check_picture(shop.wait_in_sync())) == ["ann"]
     shop.respond("ack", *shop.fetch(2, "bob"))
-    shop.fetch(1, "bob")  # unacked, so its label is a countdown
+    shop.fetch(1, "bob")
     assert client_labels(check_picture(shop.wait_in_sync())) == ["ann", "bob"]
 
 
 def client_labels(scene: Scene) -> list[str]:
-    """Return the client names drawn under the cells."""
-    under = (m for m in walk(scene.marks) if m.key.startswith("try/") and m.key.endswith("/to"))
+    """Return the client names of the lanes on the time axis."""
+    under = (m for m in walk(scene.marks) if m.key.startswith("deliveries/") and m.key.endswith("/name"))
     return [t for m in under for t, _ in getattr(m, "runs", [])]
 
 
@@ -434,14 +433,14 @@ def test_held_messages_have_buttons(shop: Shop) -> None:
     state = shop.until(lambda s: len(cells(s)) == 2)
     mine, theirs = "msg/ORDERS/2@billing", "msg/ORDERS/1@billing"
     scene = check_picture(state, mine, theirs)
-    actions = {m.key: [a.line for a in m.actions] for m in walk(scene.marks) if m.actions}
+    actions = {m.key: [a.line for a in m.actions] for m in walk(scene.marks) if m.actions and m.message}
     to = "ORDERS billing 2"
     lines = [f"natslab ack {to}", f"natslab nak {to}", f"natslab nak {to} --delay 5s", f"natslab wpi {to}",
              f"natslab term {to}"]  # fmt: skip
     assert actions == {mine: lines}
     state.selection = mine
-    buttons = [m for m in walk(acks.draw(state).marks) if "button" in m.classes]
-    assert [b.actions[0].line for b in buttons] == lines[::-1]
+    buttons = [m for m in walk(acks.draw(state).marks) if m.actions and m.key.startswith("card/")]
+    assert [b.actions[0].line for b in buttons] == lines
     state.selection = theirs
     assert "%js consumer next ORDERS billing --hold" in texts(acks.draw(state))
     parse(lines[0]).run()

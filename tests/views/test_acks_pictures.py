@@ -10,8 +10,12 @@ from tests.views.acks_story import NS, Story
 from tests.views.pictures import check, keyed, text_boxes
 from tests.views.summaries import summary
 
-CELL = "msg/ORDERS/1@billing"
+CELL, WAITS = "msg/ORDERS/1@billing", "lane/ORDERS/billing/waits"
 CARD = "card/ORDERS/{}@billing/{}"
+
+
+def read(mark):
+    return "".join(text for text, _ in getattr(mark, "runs", ()))
 
 
 def test_nothing_to_draw_suggests_the_next_step():
@@ -75,7 +79,7 @@ def test_message_expires_until_max_deliver():
     story.deliver(1, 2, 3)
     story.answer("ack", 2, 3)
     story.rest(11)
-    assert f"{CELL}/wait" in keyed(story.draw(1))
+    assert WAITS in keyed(story.draw(1))
     story.answer("expired", 1)
     story.deliver(1)
     story.draw(1)
@@ -84,7 +88,8 @@ def test_message_expires_until_max_deliver():
     story.draw()
     story.answer("exhausted", 1)
     assert mentions(summary(acks, story.state), 1, 2, "billing", "ack floor", 0)
-    assert "blocks" in keyed(story.draw(1))
+    marks = keyed(story.draw(1))
+    assert marks["floor/ORDERS/billing/line"].x < marks[CELL].x and "dead" in marks[f"{CELL}/o"].classes
     story.deliver(4)
     story.answer("ack", 4)
     assert story.billing.floor == 4
@@ -111,9 +116,9 @@ def test_only_a_pull_consumer_waits_for_a_pull(config):
     story.deliver(1, 2)
     story.answer("nak", 1, 2)
     story.rest(0.2)
-    assert ("waits" in keyed(story.draw())) == (not config)
+    assert (WAITS in keyed(story.draw())) == (not config)
     story.report(0, 2, 2, num_waiting=1, paused=True)
-    assert "waits" not in keyed(story.draw())
+    assert WAITS not in keyed(story.draw())
 
 
 def test_a_delayed_nak_counts_down():
@@ -142,7 +147,7 @@ def test_counter_mismatch_is_shown_only_if_it_persists():
     story = Story(5, ack_wait=600 * NS)
     story.deliver(1, 2)
     story.report(0, 2, 7, num_redelivered=4, num_pending=12_456_789)
-    delta = "says/ORDERS/billing/ack pending/delta/n"
+    delta = "says/ORDERS/billing/ack pending/delta/text"
     assert delta not in keyed(story.draw())
     story.wait(2)
     assert delta in keyed(story.draw())
@@ -184,7 +189,7 @@ def test_settings_and_a_late_ack(config):
     story.draw(1)
 
 
-def test_more_attempts_than_rows():
+def test_a_message_with_many_attempts():
     story = Story(3)
     story.deliveries["billing"] = story.billing.accounted = 1
     story.deliver(1, attempt=2)
@@ -194,7 +199,7 @@ def test_more_attempts_than_rows():
         story.rest(attempt - 3)
         story.deliver(1, attempt=attempt)
     marks = keyed(story.draw(1))
-    assert "lane/ORDERS/billing/row/5" in marks and "lane/ORDERS/billing/row/6" not in marks
+    assert CARD.format(1, 8) in marks and mentions(read(marks["try/ORDERS/1@billing/times"]), 8)
     story.answer("ack", 1, attempt=8)
     story.draw()
 
@@ -209,13 +214,14 @@ def test_cards_of_partly_observed_deliveries():
     assert CARD.format(1, "unseen") in keyed(story.draw(2, 1))
 
 
-def test_shared_consumer_labels_cells_with_clients():
+def test_shared_consumer_has_a_card_and_a_lane_for_each_worker():
     story = Story(9)
     for client, seqs in (("ann", (1, 2, 3)), ("bob", (4,)), ("a-long-name", (5,)), ("ann", (6, 7))):
         story.deliver(*seqs, client=client)
     story.answer("ack", *range(1, 8))
     marks = keyed(story.draw(7))
-    assert marks["try/ORDERS/1@billing/to"].runs[0][0] == "ann" and "try/ORDERS/2@billing/to" not in marks
+    assert marks["worker/ORDERS/billing/ann"].state["deliveries"] == 5
+    assert marks["deliveries/ORDERS/billing/ann/done"].d.count("M") == 5
 
 
 def test_fetching_with_and_without_hold_is_one_worker():
@@ -223,7 +229,7 @@ def test_fetching_with_and_without_hold_is_one_worker():
     story.deliver(1, client="you")
     story.deliver(2, client="hold")
     assert story.state.consumer("ORDERS", "billing").workers == ["you"]
-    assert "try/ORDERS/2@billing/to" not in keyed(story.draw(1))
+    assert keyed(story.draw(1))["deliveries/ORDERS/billing/you/flight"].d.count("M") == 2
 
 
 def test_several_lanes_and_streams():
@@ -241,7 +247,7 @@ def test_several_lanes_and_streams():
     assert "stream/ORDERS" in keyed(check(acks, story.state))
     for selection in ("msg/ORDERS/x@billing", "msg/NOPE/1@billing", "lane/ORDERS/billing"):
         story.state.selection = selection
-        assert not [mark for mark in acks.draw(story.state).marks if mark.key.startswith("card/")]
+        assert not [mark for mark in acks.draw(story.state).marks if mark.key.startswith("card/ORDERS/")]
 
 
 def test_all_acked_summary_omits_long_consumer_names():
@@ -253,29 +259,37 @@ def test_all_acked_summary_omits_long_consumer_names():
     assert "first" not in summary(acks, story.state)
 
 
-def test_the_consumer_with_the_worst_problem_is_expanded():
-    names = ["idle", "pending", "refused", "full", "unpulled", "differs", "blocked"]
+def test_the_consumer_with_the_worst_problem_has_the_focus():
+    names = ["pending", "refused", "full", "unpulled", "differs", "blocked"]
     story = Story(2, consumer="")
     for name in names:
         story.add(name, ack_wait=600 * NS, max_ack_pending=1 if name == "full" else 10)
-        if name != "idle":
-            story.deliver(1, name=name)
-            if name in ("refused", "unpulled"):
-                story.answer("nak", 1, name=name, delay=500 if name == "refused" else 0)
-            if name == "blocked":
-                story.answer("exhausted", 1, name=name)
-            story.report(0, 1, {"differs": 2, "blocked": 0}.get(name, 1), name=name)
+        story.deliver(1, name=name)
+        if name in ("refused", "unpulled"):
+            story.answer("nak", 1, name=name, delay=500 if name == "refused" else 0)
+        if name == "blocked":
+            story.answer("exhausted", 1, name=name)
+        story.report(0, 1, {"differs": 2, "blocked": 0}.get(name, 1), name=name)
         story.wait(2)
         marks = keyed(acks.draw(story.state))
-        assert [key for key in marks if key.endswith("/max_deliver")] == [f"says/ORDERS/{name}/max_deliver"]
+        assert next(key for key in marks if key.endswith("/max_deliver")) == f"says/ORDERS/{name}/max_deliver"
 
 
-def test_many_consumers_become_bands_and_a_count():
-    story = Story(2, consumer="")
+def test_many_consumers_share_a_bar_except_the_one_that_lags():
+    story = Story(9, consumer="")
     for n in range(13):
         story.add(f"c{n}")
-        story.deliver(1, name=f"c{n}")
-    assert "more" in keyed(story.draw())
+        if n != 7:
+            story.report(8, 8, name=f"c{n}")
+    marks = keyed(story.draw())
+    assert marks["consumers/ORDERS/c*"].state == {"consumers": 12}
+    assert mentions(read(marks["consumers/ORDERS/c*/count/0"]), 12)
+    assert marks["backlog/ORDERS/c7/stored"].w > 8 * marks["consumers/ORDERS/c*/stored"].w
+    assert "lane/ORDERS/c7" in marks and "backlog/ORDERS/c3" not in marks
+    story.state.selection = "consumers/ORDERS/c*"
+    assert "backlog/ORDERS/c3" in keyed(acks.draw(story.state))
+    story.state.selection = "backlog/ORDERS/c3"
+    assert {"lane/ORDERS/c3", "backlog/ORDERS/c3"} <= keyed(acks.draw(story.state)).keys()
 
 
 def test_ranges_without_pending_messages_are_collapsed():
@@ -285,11 +299,11 @@ def test_ranges_without_pending_messages_are_collapsed():
     story.deliver(100, 104, 400, 500)
     story.file(99, 500, [100, 104, 400, 500])
     marks = keyed(story.draw(300))
-    assert "left-out" in marks and "msg/ORDERS/300@billing" in marks and "msg/ORDERS/200@billing" not in marks
+    assert "msg/ORDERS/300@billing" in marks and "msg/ORDERS/200@billing" not in marks
 
 
 @pytest.mark.parametrize("pending", [1, 2, 4, 24, 36, 55])
-def test_columns_shrink_to_fit(pending):
+def test_long_sequences_fit(pending):
     story = Story(10_020 + pending, max_ack_pending=16)
     story.report(10_020, 10_020)
     story.deliveries["billing"] = 10_020
@@ -298,7 +312,7 @@ def test_columns_shrink_to_fit(pending):
     story.draw()
 
 
-def test_thousands_of_messages_become_bars(monkeypatch):
+def test_thousands_of_messages_become_ranges(monkeypatch):
     monkeypatch.setattr("natslab.views.acks.state.MAX_TRACKED", 100)
     story = Story(9_000, max_deliver=1)
     story.file(3_000, 3_000)
@@ -309,20 +323,21 @@ def test_thousands_of_messages_become_bars(monkeypatch):
     story.answer("term", 3_003)
     story.wait(0.2)
     marks = keyed(story.draw(3_050))
-    bars = [mark for key, mark in marks.items() if key.startswith("bar/") and mark.state]
-    assert sum(bar.state.get("pending", 0) for bar in bars) == 5_700
+    assert mentions(" ".join(read(mark) for key, mark in marks.items() if key.startswith("lane/")), "5700")
+    assert len(marks) < 250
     story.file(3_000, 6_000, range(3_001, 3_101), left_out=2_000)
     assert story.totals.ack_pending >= 2_098
-    story.draw()
+    assert "msg/ORDERS/5000@billing" not in keyed(story.draw(5_000)), "it may be acked or pending"
 
 
-def test_bars_of_filtered_consumers_and_bands():
+def test_a_range_has_one_colour_only_if_all_its_messages_have_that_state():
     story = Story(0, filter_subject="a")
     story.store(*"ab" * 300)
     story.file(100, 400, range(101, 400, 2), dseq=200)
-    for n in range(4):
-        story.add(f"c{n}")
-    assert any(key.startswith("bar/ORDERS/c0/") for key in keyed(story.draw()))
+    story.add("all")
+    marks = keyed(story.draw())
+    filtered, whole = (marks[f"at/ORDERS/{name}/401/range/o"].classes for name in ("billing", "all"))
+    assert "stored" in whole and "stored" not in filtered
 
 
 def test_deleted_stream_leaves_an_empty_picture():
@@ -341,22 +356,33 @@ def test_backoff_steps_and_worker_name_are_not_clipped(width):
     assert "book-first-worker" in text and "0.2, 0.4, 0.8" in text
 
 
-def test_legend_explains_the_bracket_only_while_it_is_drawn():
-    story = Story()
-    assert not any("max_ack_pending" in entry.word for entry in story.draw().legend)
-    story.deliver(1, 2, 3)
-    assert any("max_ack_pending" in entry.word for entry in story.draw().legend)
+def test_the_slow_worker_has_the_longest_bar():
+    story = Story(6)
+    for seq, (client, seconds) in enumerate([("ann", 0.02), ("bob", 0.4)] * 3, 1):
+        story.deliver(seq, client=client)
+        story.wait(seconds)
+        story.answer("ack", seq, client=client)
+    marks = keyed(story.draw())
+    assert marks["worker/ORDERS/billing/bob/bar"].w > 15 * marks["worker/ORDERS/billing/ann/bar"].w
+    assert [f"worker/ORDERS/billing/{name}/remark" in marks for name in ("ann", "bob")] == [False, True]
 
 
-@pytest.mark.parametrize("count", [8, 2_000_000])
-def test_undelivered_messages_have_one_name(count):
+def test_a_backoff_is_seen_between_the_deliveries():
+    story = Story(1, backoff=[NS, 2 * NS, 4 * NS])
+    for seconds in (1, 2, 4, 0):
+        story.deliver(1)
+        story.wait(seconds)
+    marks = keyed(story.draw())
+    assert [read(marks[f"retries/ORDERS/billing/1/gap/{n}"]) for n in (1, 2, 3)] == ["1 s", "2 s", "4 s"]
+
+
+def test_undelivered_messages_have_one_name():
     story = Story(8)
     story.deliver(1, client="hold")
-    story.state.consumer("ORDERS", "billing").reported.update(pending=count, stored=count)
     scene = acks.draw(story.state)
-    marks, name = keyed(scene), next(entry.word for entry in scene.legend if entry.count == 7)
+    marks, name = keyed(scene), next(entry.word for entry in scene.legend if "stored" in entry.classes)
     labels = [box.text for box in text_boxes(scene)]
-    assert labels.count(name) == 1
+    assert labels.count(name) == 1 and f"7 {name}" in labels
     assert f"7 {name}" in marks["lane/ORDERS/billing"].title
     assert name in marks["msg/ORDERS/8@billing"].title
     assert not any(text.endswith("hold") for text in labels)

@@ -590,8 +590,8 @@ def test_nothing_is_called_acked_without_an_ack_policy():
 def test_hidden_pending_messages_are_not_put_below_the_ack_floor():
     story = Story(0)
     story.stream(20_000, first=10_001)
-    footnote = next(mark for mark in walk(story.draw().marks) if mark.key == "left-out")
-    assert story.billing.floor == 0 and "floor" not in footnote.runs[0][0]
+    marks = {mark.key: mark for mark in walk(story.draw().marks)}
+    assert story.billing.floor == 0 and marks["floor/ORDERS/billing/line"].x < marks["gap/ORDERS/1"].x
 
 
 def test_a_purge_does_not_move_the_start_of_a_consumer():

@@ -1,4 +1,4 @@
-"""A consumer's row is the same in the flow view and at the simple levels of the acks and stream views."""
+"""A consumer's row is the same in the flow, acks and stream views."""
 
 from itertools import pairwise
 
@@ -8,10 +8,9 @@ from natslab.drawing.scene import NARROW, WIDTH, Text, read_only, walk
 from natslab.playback.player import Player
 from natslab.tape.event import Ack, Drop
 from natslab.tape.tape import Tape
-from natslab.views.stream.simple import MAX_HEIGHT
 from tests.kit.wording import mentions
 from tests.views.flows import System
-from tests.views.pictures import assert_legible, keyed
+from tests.views.pictures import PANE_HEIGHT, assert_legible, keyed
 
 #: The key of the dot of a message at the consumer "c", and of the circle in it.
 DOTS = {"flow": "msg/consumer/S/c/{}/face", "acks": "msg/S/{}@c", "stream": "at/S/c/{}"}
@@ -86,13 +85,20 @@ def test_a_consumer_without_acks_has_no_count_of_them(view):
     assert "delivered" in text and "1 pending" in text and "ack pending" not in text
 
 
-@pytest.mark.parametrize("view", DOTS)
-def test_the_simple_level_uses_a_wide_stage_but_is_narrow_by_default(view):
-    system = fill(12)
-    wide, narrow = draw(system, view), draw(system, view, width=None)
-    assert (wide.width, narrow.width) == (WIDTH, NARROW)
-    assert max(mark.x for mark in wide.marks if mark.message) > NARROW
-    assert draw(system, "queue").width == NARROW
+@pytest.mark.parametrize("view", ["acks", "stream"])
+def test_a_wide_stage_has_room_for_more_dots(view):
+    system = fill(20)
+    wide, narrow = (list_colours(draw(system, view, width=width), 20) for width in (WIDTH, NARROW))
+    assert all(wide) and any(narrow) and not all(narrow)
+
+
+@pytest.mark.parametrize("view", ["acks", "stream"])
+def test_the_message_in_the_headline_is_drawn(view):
+    system = fill(60)
+    for seq in range(1, 61):
+        system = answer(system, "term", seq) if seq == 29 else system.deliver("w", seq).ack("w", seq)
+    scene = draw(system, view, width=NARROW)
+    assert mentions(scene.sentence[0][0], 29) and list_colours(scene, 29)[-1] == "dead"
 
 
 def test_the_count_of_unacked_messages_has_the_colour_of_its_dots():
@@ -126,15 +132,17 @@ def test_a_consumer_of_the_last_message_per_subject_has_dashes_for_the_earlier_o
     assert lab.run("js consumer next LOG c --count 3 --wait 0s").seqs == [1, 3]
 
 
-@pytest.mark.parametrize(("count", "named"), [(4, 4), (6, 6), (50, 6)])
+@pytest.mark.parametrize(("count", "named"), [(4, 4), (6, 6), (50, 2)])
 def test_stream_view_fits_the_pane_with_many_consumers(count, named):
     system = fill(3)
     for i in range(1, count):
         system.add_consumer(f"c{i}")
     scene = draw(system, "stream", width=NARROW)
-    assert all(list_colours(scene, 3)) and scene.height <= MAX_HEIGHT
-    assert sum(key.startswith("reader/") and key.endswith("/name") for key in keyed(scene)) == named
-    assert count == named or mentions(read(scene), count - named)
+    names = [
+        key for key in keyed(scene) if key.endswith("/name") and not key.startswith(("stream/", "shelf/"))
+    ]
+    assert len(names) == named and scene.height <= PANE_HEIGHT
+    assert count == named or mentions(read(scene), count - 1)
 
 
 @pytest.mark.parametrize("view", DOTS)
@@ -157,7 +165,10 @@ def report(system, delivered, **config):
 def test_a_message_whose_ack_was_not_seen_is_not_called_acked(view, policy, word):
     scene = draw(report(fill(2), 2, ack_policy=policy), view)
     assert list_colours(scene, 2) == ["done", "done"]
-    assert word in read(scene).split() and "acked" not in read(scene).split()
+    if view == "acks":  # its total is the ledger's, which can tell from the counters that both were acked
+        assert keyed(scene)["msg/S/1@c"].state["state"] == word
+    else:
+        assert word in read(scene).split() and "acked" not in read(scene).split()
 
 
 @pytest.mark.parametrize("view", DOTS)
@@ -180,11 +191,6 @@ def test_a_purged_job_is_not_drawn_as_done(lab):
     lab.settle()
     colours = list_colours(lab.view("acks", "S").player.scene(detail=False, width=600), 4)
     assert (colours[0], colours[3]) == ("done", "stored") and "done" not in colours[1:]
-
-
-def test_a_work_queues_caption_has_the_words_of_the_consumers_dot():
-    system = answer(fill(1, System().create(retention="workqueue")), "nak", 1)
-    assert read(draw(system, "stream")).count("due again") == 2
 
 
 def test_stream_view_leaves_out_the_consumers_of_mirrors():

@@ -3,7 +3,6 @@
 from itertools import groupby
 
 import pytest
-from msgspec.structs import replace
 
 from natslab.drawing.scene import NARROW, Text, walk
 from natslab.playback.player import Player
@@ -17,7 +16,7 @@ from tests.views.pictures import check_simple, keyed, keys
 def draw(view, state, **settings):
     """Return the simple scene, after checking that it is legible and fits the lesson pane."""
     scene = check_simple(view, state, **settings)
-    assert scene.width == NARROW and scene.height <= 500 and not scene.legend
+    assert scene.height <= 564 and not scene.legend
     return scene
 
 
@@ -36,8 +35,9 @@ def test_ack_floor_stands_before_the_message_that_holds_it_back():
     marks = keyed(scene)
     assert marks["col/ORDERS/2"].x < marks["floor/ORDERS/billing/line"].x < marks["col/ORDERS/3"].x
     assert mentions(scene.sentence[0][0], 2, 3)
-    captions = [text(scene, f"captions/ORDERS/billing/state/{seq}/") for seq in (1, 3, 4, 6)]
-    assert captions == ["acked", "ack pending", "terminated", "pending"]
+    states = [marks[f"msg/ORDERS/{seq}@billing"].state["state"] for seq in (1, 3, 4, 6)]
+    assert states == ["acked", "ack pending", "terminated", "pending"]
+    assert all(words in text(scene, "lane/") for words in states)
     replayed = draw(acks, story.state, mode="paused")
     assert mentions(replayed.sentence[0][0], 2, 3) and "reply/ack" not in keyed(replayed)
 
@@ -58,14 +58,13 @@ def test_acks_window_follows_the_floor_and_counts_the_rest():
     assert mentions(text(scene, "lane/"), 200, 8700)
 
 
-def test_disagreement_with_the_server_is_drawn_in_detail():
+def test_disagreement_with_the_server_needs_no_more_detail():
     consumer, stored = acks_story.Story(), test_stream.Story()
     consumer.report(num_pending=3)
     stored.store(1, 2, 3)
     stored.report("ORDERS", 2, 1, 3)
-    for view, state in ((acks, consumer.state), (stream, stored.state)):
-        later = replace(state, now=10, width=NARROW)
-        assert view.draw(replace(later, detail=False)).marks == view.draw(later).marks
+    assert "says/ORDERS/billing/pending/delta/text" in keyed(draw(acks, consumer.state, now=10))
+    assert "differs/ORDERS" in keyed(draw(stream, stored.state, now=10))
 
 
 def test_acks_steps_ignore_repeats_and_merge_a_workers_loop():
@@ -129,11 +128,11 @@ def test_clicks_publish_fetch_and_ack_on_a_real_server(lab):
         wait_until(lambda expected=expected: keyed(scene("acks"))["lane/ORDERS/billing"].state == expected)
 
 
-def test_the_detailed_acks_view_has_buttons_for_the_selected_or_first_held_message(lab):
+def test_the_acks_view_has_buttons_for_the_selected_or_first_held_message(lab):
     def click(label, selection=""):
         lab.settle(TIMEOUT)
-        controls = Player(lab.tape, "acks", ("PARCELS",)).scene(width=NARROW, selection=selection).controls
-        (action,) = (action for action in controls if label in action.line.split())
+        scene = Player(lab.tape, "acks", ("PARCELS",)).scene(width=NARROW, selection=selection)
+        (action,) = scene.controls if label == "next" else keyed(scene)[f"reply/{label}"].actions
         lab.run(action.line)
 
     lab.run("js stream add PARCELS --subjects parcels --defaults")

@@ -9,8 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from natslab.drawing.scene import NARROW, WIDTH, Group, Path, Rect, Scene, Text, walk
-from natslab.drawing.text import text_width
+from natslab.drawing.scene import Group, Scene, Text
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream
@@ -18,7 +17,7 @@ from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_SLOTS
 from natslab.views.stream.summary import format_bytes, format_duration
 from tests.kit.wording import mentions
-from tests.views.pictures import assert_legible, check, keyed
+from tests.views.pictures import check, keyed
 from tests.views.summaries import summary
 
 NS = 1_000_000_000
@@ -223,7 +222,7 @@ def test_bulk_is_counted_and_its_newest_are_slots() -> None:
     assert orders.messages == 60_000 and orders.first == 40_001 and orders.reasons == {"max_msgs": 40_000}
     assert len(orders.slots) <= MAX_SLOTS and orders.kept[-1] == 100_000
     scene = story.draw()
-    assert any(key.startswith("rest/ORDERS/40001") for key in keyed(scene))
+    assert any(key.startswith("rest/ORDERS/4000") for key in keyed(scene))
     assert mentions(story.words(), "60 000", "100 000")
 
 
@@ -336,7 +335,7 @@ def test_unseen_memory_messages_are_not_a_mismatch() -> None:
         ({"discard": "new", "max_bytes": 120}, 1, 3, False),
     ],
 )
-def test_discard_new_gate_opens_for_accepted_subjects(
+def test_a_shelf_shows_whether_its_subject_is_accepted(
     config: dict[str, Any], shelf: int, total: int, lets: bool
 ) -> None:
     story = Story()
@@ -346,13 +345,9 @@ def test_discard_new_gate_opens_for_accepted_subjects(
     story.report("ORDERS", total, 1, 3, bytes=120)
     assert orders.per_subject["orders.new"] == shelf
     assert orders.lets_in("orders.new") is lets
-    gate = keyed(story.draw()).get("gate/ORDERS/bar")
-    if config["discard"] == "old":
-        assert gate is None
-    else:
-        assert isinstance(gate, Path)
-        openings = gate.d.count("M") - 1
-        assert openings == sum(orders.lets_in(s) for s in ("orders.new", "orders.paid"))
+    marks = keyed(story.draw())
+    for subject in ("orders.new", "orders.paid"):
+        assert marks[f"shelf/ORDERS/{subject}"].state["accepts"] is orders.lets_in(subject)
 
 
 # --- summary and picture ---------------------------------------------------------------------
@@ -401,7 +396,7 @@ def test_duplicate_is_counted_and_marked() -> None:
     story.store(1, duplicate=True, client="shop")
     assert orders.duplicates == 1 and orders.slots[1].twice == 1 and orders.messages == 1
     found = keyed(story.draw())
-    assert "msg/ORDERS/1/twice" in found and "window/ORDERS" in found
+    assert "captions/ORDERS/1" in found and "window/ORDERS" in found
     assert mentions(story.words(), 1)
 
 
@@ -411,7 +406,7 @@ def test_duplicate_of_a_message_that_was_not_seen_yet() -> None:
     story.store(1, duplicate=True, client="shop")  # the first publish did not wait for a PubAck
     story.store(1, headers=[("Nats-Msg-Id", "a")])
     assert orders.duplicates == 1 and orders.slots[1].twice == 1 and orders.messages == 1
-    assert "msg/ORDERS/1/twice" in keyed(story.draw())
+    assert "captions/ORDERS/1" in keyed(story.draw())
 
 
 def test_three_retentions_side_by_side() -> None:
@@ -431,12 +426,13 @@ def test_three_retentions_side_by_side() -> None:
     assert mentions(story.words(), "LIMITS", 20, "WORK", 10, "INTEREST")
     scene = story.draw()
     found = keyed(scene)
-    assert [found[f"msg/{name}/20"].x for name in ("LIMITS", "WORK", "INTEREST")] == [
-        found["msg/WORK/20"].x
-    ] * 3
-    assert found["msg/INTEREST/3@a"].state["settled"] is True
-    assert found["msg/INTEREST/3@b"].state["settled"] is False
-    assert found["msg/WORK/3@w"].state["state"] == "acked"
+    assert len({found[f"msg/{name}/20"].x for name in ("LIMITS", "WORK", "INTEREST")}) == 1
+    captions = {
+        key.split("/")[1]: m.runs[0][0]
+        for key, m in found.items()
+        if key.startswith("captions/") and isinstance(m, Text)
+    }
+    assert mentions(captions["INTEREST"], 2) and "backlog/INTEREST/b" in found
 
 
 def test_work_queue_with_exhausted_and_unmatched_jobs() -> None:
@@ -461,9 +457,9 @@ def test_held_job_has_ack_buttons() -> None:
     story.consumer("w")
     story.store(1, 2)
     story.deliver(1, "w")
-    cell = keyed(story.draw())["msg/ORDERS/1@w"]
+    cell = keyed(story.draw())["msg/ORDERS/1"]
     assert [a.line for a in cell.actions][:2] == ["natslab ack ORDERS w 1", "natslab nak ORDERS w 1"]
-    assert cell.light == ["msg/ORDERS/1"]
+    assert cell.light == ["at/ORDERS/w/1"]
     assert mentions(story.words(), 1)
 
 
@@ -479,17 +475,16 @@ def test_marks_offer_quoted_commands() -> None:
     assert shelf.actions[0].line == "js stream purge O --subject 'a b;'\"'\"'x' -f"
 
 
-def test_selection_rings_the_message_in_every_view() -> None:
+def test_a_message_that_is_selected_in_any_view_is_drawn() -> None:
     story = Story()
     story.add_stream()
-    story.store(1, 2)
-    for chosen in ("msg/ORDERS/2", "msg/ORDERS/2@billing"):
+    story.store(*range(1, 100))
+    for chosen in ("", "msg/ORDERS/42", "msg/ORDERS/42@billing"):
         story.state.selection = chosen
-        found = keyed(story.draw())
-        assert "msg/ORDERS/2/ring" in found and "msg/ORDERS/1/ring" not in found
+        assert ("msg/ORDERS/42" in keyed(story.draw())) == bool(chosen)
 
 
-def test_consumer_cursor_follows_last_delivery() -> None:
+def test_consumer_row_follows_last_delivery() -> None:
     story = Story()
     orders = story.add_stream()
     story.store(*range(1, 11))
@@ -497,8 +492,7 @@ def test_consumer_cursor_follows_last_delivery() -> None:
     story.consumer("audit")
     found = keyed(story.draw())
     assert found["reader/ORDERS/billing"].state == {"delivered": 6, "floor": 4, "unacked": 2}
-    at = float(found["reader/ORDERS/billing/caret"].d[1:].split()[0])
-    assert found["msg/ORDERS/6"].x < at < found["msg/ORDERS/7"].x
+    assert ["stored" in found[f"at/ORDERS/billing/{seq}/o"].classes for seq in (6, 7)] == [False, True]
     assert orders.readers["audit"].due == 0
     story.draw()
 
@@ -546,11 +540,11 @@ def test_a_card_shows_what_is_in_the_message() -> None:
     assert "\0" not in cards["msg/ORDERS/2"].title
 
 
-def test_legend_counts_messages_that_are_not_drawn() -> None:
+def test_card_counts_messages_that_are_not_drawn() -> None:
     story = Story()
     story.add_stream(max_msgs=3)
     story.report("ORDERS", 3, 38, 40)
-    assert 37 in [entry.count for entry in story.draw().legend]
+    assert mentions(keyed(story.draw())["stream/ORDERS/total"].runs[0][0], 3, 37)
 
 
 def test_a_long_gap_is_one_column() -> None:
@@ -568,33 +562,45 @@ def test_a_long_gap_is_one_column() -> None:
     story.draw()
 
 
-def fill_level(story: Story) -> float:
-    """Return the y of message 1's fill level, measured downwards from its centre."""
-    path = keyed(story.draw())["msg/ORDERS/1/level"]
-    assert isinstance(path, Path)
-    return float(path.d[1:].split()[1].rstrip("HA").split("H")[0].split("A")[0])
-
-
-def test_levels_drain_with_age() -> None:
+def test_a_ring_shows_a_messages_lifetime() -> None:
     story = Story()
     story.add_stream(max_age=10 * NS)
     story.store(1, t=1.0)
-    story.tell(Server(name="n1", state="up"), 4.0)
-    before = fill_level(story)
-    story.tell(Server(name="n1", state="up"), 9.0)
-    assert fill_level(story) > before
-    story.tell(Server(name="n1", state="up"), 10.99)
-    assert "msg/ORDERS/1/level" not in keyed(story.draw())
+    assert keyed(story.draw())["msg/ORDERS/1/timer"].span == (1, 11)
 
 
-def test_a_gap_of_several_subjects_goes_through_their_shelves() -> None:
+def test_a_range_with_removed_messages_is_not_drawn_as_stored() -> None:
+    story = Story()
+    story.add_stream()
+    story.store(*range(1, 101))
+    assert "stored" in keyed(story.draw())["rest/ORDERS/2/o"].classes
+    story.drop("deleted", 0, count=30)
+    marks = keyed(story.draw())
+    ranges = [key for key, mark in marks.items() if key.startswith("rest/") and mark.state]
+    assert ranges and not any("stored" in marks[f"{key}/o"].classes for key in ranges)
+    assert not any(mark.state.get("state") == "kept" for mark in marks.values())
+
+
+def test_a_rate_replaces_the_dots_while_a_stream_is_busy() -> None:
+    story = Story()
+    story.add_stream()
+    for seq in range(1, 101):
+        story.store(seq, t=seq / 20)
+    marks = keyed(story.draw())
+    assert mentions(marks["rate/ORDERS"].runs[0][0], 20) and "msg/ORDERS/100" not in marks
+    story.state.now += 3
+    marks = keyed(story.draw())
+    assert "rate/ORDERS" not in marks and "msg/ORDERS/100" in marks
+
+
+def test_a_gap_of_several_subjects_is_on_neither_shelf() -> None:
     story = Story()
     story.add_stream()
     story.store(*range(1, 60, 2))
     story.store(*range(2, 60, 2), subject="orders.paid")
     story.drop("deleted", *range(40, 58))
-    gap = keyed(story.draw())["gap/ORDERS/40/box"]
-    assert isinstance(gap, Rect) and gap.h > 48
+    marks = keyed(story.draw())
+    assert marks["gap/ORDERS/40"].y < marks["shelf/ORDERS/orders.new"].y
 
 
 def test_dot_has_mirror_edge_and_balanced_braces() -> None:
@@ -702,49 +708,12 @@ def test_inferred_deliveries_are_not_counted_twice() -> None:
     assert (billing.out, billing.due, billing.delivered) == (3, 3, 5)
 
 
-def test_time_left_does_not_overlap_duplicate_symbol() -> None:
+def test_duplicate_window_names_its_oldest_message() -> None:
     story = Story("ORDERS")
-    story.add_stream(max_age=60 * NS, duplicate_window=60 * NS)
-    story.store(1, 2, 3)
-    story.store(1, duplicate=True)
-    marks = {m.key: m for m in walk(stream.draw(story.state).marks)}
-    left, sign = marks["msg/ORDERS/1/left"], marks["msg/ORDERS/1/twice"]
-    assert isinstance(left, Text) and isinstance(sign, Path)
-    assert left.x > float(sign.d[1:].split()[0]) + 7
-
-
-@pytest.mark.parametrize("width", [NARROW, WIDTH])
-@pytest.mark.parametrize("window", [1, 120, 5400])
-def test_duplicate_window_is_legible_wherever_its_messages_are(width: int, window: int) -> None:
-    for expired in range(4):
-        story = Story("ORDERS")
-        story.add_stream(duplicate_window=window * NS)
-        story.consumer("billing")
-        story.store(*range(1, expired + 1), t=1.0)
-        for seq in range(expired + 1, 12):
-            story.store(seq, headers=[("Nats-Msg-Id", str(seq))], t=2.0 + window)
-            scene = stream.draw(msgspec.structs.replace(story.state, width=width))
-            assert "window/ORDERS/bracket" in keyed(scene)
-            assert_legible(scene)
-
-
-@pytest.mark.parametrize("left", [1, 2, 3])
-def test_discard_label_avoids_the_max_age_marker(left: int) -> None:
-    """With few messages left, the max_age marker reaches the right edge, where the discard label is."""
-    story = Story("ORDERS")
-    more = {"max_age": 60 * NS, "max_msgs": 30, "max_msgs_per_subject": 9, "duplicate_window": 5 * NS}
-    story.add_stream(discard="new", **more)
-    for seq in range(1, 20):
-        story.store(seq, subject=f"orders.{'abc'[seq % 3]}", id=f"i{seq}", t=1.0)
-    story.store(*range(20, 20 + left), subject="orders.a", id="last", t=30.0)
-    story.drop("max_age", *range(1, 20), t=61.5)
-    story.report("ORDERS", left, 20, 19 + left, t=61.6, discard="new", **more)
-    scene = check(stream, story.state)
-    blade = next(m for m in walk(scene.marks) if m.key == "blade/ORDERS/max_age/wedge")
-    words = next(m for m in walk(scene.marks) if m.key == "stream/ORDERS/discard")
-    assert isinstance(blade, Path) and isinstance(words, Text)
-    x = float(blade.d[1:].split()[0])
-    assert words.x < x or words.x - text_width("discard new", "t12 w6") > x + 6
+    story.add_stream(duplicate_window=5 * NS)
+    story.store(1, 2, t=1.0)
+    story.store(3, 4, t=7.0)
+    assert mentions(keyed(story.draw())["window/ORDERS"].runs[0][0], "5 s", 3)
 
 
 def test_long_rejection_reason_is_not_clipped() -> None:
@@ -753,17 +722,8 @@ def test_long_rejection_reason_is_not_clipped() -> None:
     story.store(1)
     story.store(0, client="shop", error="wrong last sequence: 1", code=10071)
     marks = keyed(story.draw())
-    assert "wrong last sequence" in marks["answer/ORDERS/orders.new/why"].runs[0][0]
+    assert "wrong last sequence" in marks["incident/ORDERS/refused"].runs[0][0]
     assert "10071" in marks["answer/ORDERS/orders.new"].title
-
-
-def test_legend_explains_the_consumer_caret_only_while_it_is_drawn() -> None:
-    story = Story()
-    story.add_stream()
-    story.store(1, 2)
-    assert "triangle" not in [entry.glyph for entry in story.draw().legend]
-    story.consumer("billing", delivered=1)
-    assert "triangle" in [entry.glyph for entry in story.draw().legend]
 
 
 @pytest.mark.parametrize("reports_before", [0, 1, 2])

@@ -169,13 +169,12 @@ def test_more_streams_than_cards():
     assert mentions(note, 1, "%natslab view stream") and not mentions(note, "table")
 
 
-def test_a_replay_has_no_flights():
+def test_a_new_message_flies_in_but_leaves_no_dot_in_a_static_picture():
     story = Story()
     story.add_stream()
     story.store(1, client="shop")
-    assert stream.draw(story.state).flights
-    story.state.mode = "replay"
-    assert not stream.draw(story.state).flights
+    (flight,) = stream.draw(story.state).flights
+    assert flight.seconds
 
 
 def test_messages_before_a_counted_batch_are_not_drawn_as_removed():

@@ -9,9 +9,10 @@ from natslab.tape.event import ABSENT, SKIPPED, Ack, Snap, Store
 from natslab.views import stream
 from natslab.views.stream import labels
 from natslab.views.stream.jobs import count_waits
-from natslab.views.stream.plan import Column, assign_shelves, choose_columns, count_per_bin
+from natslab.views.stream.plan import assign_shelves, choose_columns
 from natslab.views.stream.summary import describe_other_subjects
 from tests.kit.wording import mentions
+from tests.views.pictures import keyed
 from tests.views.test_stream import Story
 
 
@@ -77,7 +78,6 @@ def test_the_servers_count_of_subjects_labels_a_burst():
     story.store(9_000, subject="", count=9_000)
     story.store(9_001)
     assert orders.count_subject("orders.new") == (1, False)
-    assert count_per_bin(orders, Column("rest", 1, 9_001), {""}, 2) == [4_501, 4_499]
     story.report("ORDERS", 9_001, 1, 9_001, num_subjects=1)
     assert orders.count_subject("orders.new") == (9_001, True)
 
@@ -101,7 +101,7 @@ def test_sequences_without_a_message_are_not_called_removed(why):
     story.report("ORDERS", 0, 1_000, 999)
     assert mentions(stream.describe(story.state)[0], 3) and "999" not in stream.describe(story.state)[0]
     assert "removed" not in [row[3] for row in stream.table(story.state).rows]
-    assert not any(entry.count for entry in story.draw().legend)
+    assert "999" not in keyed(story.draw())["stream/ORDERS/total"].runs[0][0]
 
 
 def test_refusals_and_duplicates_of_a_fast_publisher_are_all_counted():
@@ -132,11 +132,12 @@ def test_only_an_acked_job_is_counted_as_acked():
         if verb:
             story.tell(Ack(stream="ORDERS", consumer="w", seq=seq, verb=verb, client="w1"))
         story.drop(why, seq)
-    assert {entry.glyph: entry.count for entry in story.draw().legend if entry.count} == {
-        "square": 3,
-        "tick": 1,
-        "cross": 1,
-    }
+    marks = keyed(story.draw())
+    assert [marks[f"at/ORDERS/w/{seq}/o"].classes.split()[-1] for seq in (1, 2, 3)] == [
+        "done",
+        "dead",
+        "ghost",
+    ]
 
 
 @pytest.mark.parametrize(

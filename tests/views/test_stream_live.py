@@ -241,7 +241,7 @@ def test_a_work_queue(desk: Desk, snapshot) -> None:
     assert orders.readers["w"].hands[3].state == "out" and orders.readers["w"].hands[3].held
     scene = stream.draw(desk.state("ORDERS"))
     assert scene.note[0][0] == snapshot
-    desk.do(keyed(scene)["msg/ORDERS/3@w"].actions[0].line)
+    desk.do(keyed(scene)["msg/ORDERS/3"].actions[0].line)
     orders = desk.until(lambda s: s.reasons == {"acked": 3})
     assert orders.kept == [4, 5]
     desk.assert_matches_server()

@@ -46,7 +46,7 @@ def draw_counters(state: State, consumers: list[Consumer]) -> Element:
                 for name, value in _list_counters(consumer)
             ]
         name = boxes.text(f"{key}/name", consumer.name * (len(consumers) > 1), "t13 w6")
-        rows.append(boxes.stack(name, boxes.wrap(*figures, gap=22, line_gap=8)))
+        rows.append(boxes.stack(name, boxes.wrap(*figures, gap=14, line_gap=8)))
     return parts.section("says", "The server's counters", *rows, remark="from its latest report", gap=12)
 
 
@@ -129,7 +129,7 @@ def _describe_attempt(consumer: Consumer, cell: Cell, attempt: Attempt, now: flo
         steps.append("no longer pending" if consumer.certain_state(cell) == "settled" else f"+ACK{after}")
     elif attempt is cell.last and cell.state == "flight" and not is_overdue:
         steps.append(f"{format_interval(wait)} to ack")
-    receiver = f" to {attempt.client}" * bool(attempt.client)
+    receiver = f" to {'you' if attempt.client == 'hold' else attempt.client}" * bool(attempt.client)
     return f"Attempt {format_attempt(consumer, attempt.n)}{receiver}: {', '.join(steps) or 'no reply seen'}"
 
 

@@ -20,6 +20,7 @@ from natslab.views._backlogs import can_draw_dots, count_backlog, draw_backlogs
 from natslab.views._columns import (
     Wish,
     choose_columns,
+    count_fillers,
     list_headline_events,
     single_out,
     wish_for_headline,
@@ -56,7 +57,7 @@ def draw(state: State) -> Scene:
     scene = blank_scene(state, "acks", TITLE, sources, *headline)
     if stream is None or not (plan or idle_streams(state)):
         return scene
-    drawn = _choose_drawn(state, stream, ranked, events)
+    drawn = _choose_drawn(state, stream, ranked)
     held, workers = list_held(state, drawn), list_workers(state, drawn[0]) if drawn else []
     rate = draw_rate(state, state.arrivals, stream.name)
     wishes = _list_wishes(
@@ -71,6 +72,7 @@ def draw(state: State) -> Scene:
     ]
     backlogs = None
     if len(drawn) < len(everyone):
+        workers *= any(each.fate or each.unanswered for each in workers) or len(workers) > 1
         backlogs = boxes.panel("backlogs", draw_backlogs(state, everyone, lambda _: {"classes": "card"}))
     drawing = boxes.stack(
         draw_card("card", draw_stream(stream, columns, rate), *rows),
@@ -106,13 +108,11 @@ def _rank(state: State, consumers: list[Consumer]) -> list[Consumer]:
     return sorted(consumers, key=rate, reverse=True)
 
 
-def _choose_drawn(
-    state: State, stream: Stream, ranked: list[Consumer], events: list[Observation]
-) -> list[Consumer]:
+def _choose_drawn(state: State, stream: Stream, ranked: list[Consumer]) -> list[Consumer]:
     """Return the consumers that get a row of dots. The first is the one whose workers are shown."""
-    names = [each.consumer for each in events[:1] if each.stream == stream.name and each.seqs]
-    if not state.selection:
-        ranked = sorted(ranked, key=lambda each: each.name not in names)
+    event = state.observed.find_headline() if state.observed and not state.selection else None
+    if event and event.stream == stream.name and event.seqs:
+        ranked = sorted(ranked, key=lambda each: each.name != event.consumer)
     return ranked if can_draw_dots(stream, ranked) else ranked[:1]
 
 
@@ -140,8 +140,11 @@ def _list_wishes(
         yield from single_out(cell.seq for cell in islice(reversed(list_retried(consumer)), 3))
     yield from wish_for_progress(consumers[1:])
     anchor = min(max(consumers[0].floor + 1, stream.first), stream.last) if consumers else stream.last
-    for step in range(20):
-        yield from single_out((anchor + 2 * step, anchor + 2 * step + 1, anchor - step - 1))
+    oldest = stream.first if stream.retention == "limits" else 0  # elsewhere, the acked ones are removed
+    around = (seq for i in range(20) for seq in (anchor + 2 * i, anchor + 2 * i + 1, anchor - i - 1))
+    yield from single_out(
+        islice((seq for seq in around if oldest <= seq <= stream.last), count_fillers(stream))
+    )
 
 
 def _draw_other_stream(state: State, name: str) -> Element:

@@ -31,7 +31,7 @@ from natslab.views.acks.controls import Held, ack_actions
 from natslab.views.acks.state import State, compute_totals, is_certainly_stored
 from natslab.views.acks.summary import format_attempt, format_counts, label_cell
 
-_FLAG = 21.0  # height of the ack floor's label
+_FLAG = 22.0  # height of the ack floor's label
 
 
 def draw_stream(stream: Stream, columns: list[Column], rate: Element | None) -> Element:
@@ -87,13 +87,15 @@ def draw_consumer(
     heading = parts.heading(key, consumer.name, kind, filters and f"filter {filters}", floor * (not has_flag))
     title = f"Consumer {short_name(consumer.name)}: {format_counts(state, consumer)}."
     details = {"ack floor": consumer.floor, "ack pending": totals.ack_pending, "pending": totals.stored}
+    is_stuck = not all(map(consumer.last_chance, analysis.stuck_cells(state, consumer)))
     if held and held[0][0] is consumer and not state.selection.startswith("msg/"):
         dots = _circle_target(dots, f"msg/{consumer.stream}/{held[0][1]}@{consumer.name}")
     return boxes.stack(
         boxes.group(key, heading, title=title, state=details),
-        boxes.pad(dots if x is None else _add_floor(dots, consumer, x, floor * has_flag), top=3, bottom=2),
+        boxes.pad(dots if x is None else _add_floor(dots, consumer, x, floor * has_flag), top=4, bottom=3),
         draw_notes(consumer, columns, state.now if is_alone and consumer.pending else None),
         boxes.pad(draw_key(f"{key}/key", _list_tally(state, consumer, states), words), top=2),
+        boxes.text(f"{key}/waits", "The redelivery waits for a pull." * is_stuck, "t12 ink3"),
         gap=2,
     )
 

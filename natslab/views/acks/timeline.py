@@ -24,7 +24,8 @@ MAX_IDLE = 30.0  # seconds without a delivery, before which the axis does not re
 
 #: How an attempt ended -> the colour of its bar
 _COLOURS = {
-    "": "flight", "acked": "done", "nak": "retry", "expired": "retry", "terminated": "dead", "removed": "line",
+    "": "flight", "acked": "done", "nak": "retry", "expired": "retry", "terminated": "dead",
+    "removed": "line",
 }  # fmt: skip
 
 
@@ -92,24 +93,25 @@ def _draw_axis(key: str, axis: _Axis) -> Element:
 
 def _draw_lane(key: str, axis: _Axis, bars: list[_Bar]) -> Element:
     """Return bars in the order of their starts. Those that overlap, as in a batch, are on thinner tracks."""
+    placed: list[tuple[_Bar, int, list[float]]] = []  # a bar, its track, and the ends of its batch's tracks
     ends: list[float] = []
-    tracks = []
     for bar in bars:
+        ends = [] if all(end <= bar.start for end in ends) else ends
         track = next((i for i, end in enumerate(ends) if end <= bar.start), len(ends))
         track = track if track < MAX_TRACKS else ends.index(min(ends))
         ends[track : track + 1] = [bar.end]
-        tracks.append(track)
-    pitch = max(5.0, 14 / len(ends))
+        placed.append((bar, track, ends))
+    height = max(14, 3 * max(len(ends) for _, _, ends in placed))
 
     def draw(at: Frame) -> Iterator[Mark]:
         shapes = dict.fromkeys(_COLOURS.values(), "")
-        for bar, track in zip(bars, tracks, strict=True):
-            left, top = min(axis.locate(at, bar.start), at.right - 2), at.top + pitch * track
-            right = max(left + 2, axis.locate(at, bar.end) - 1)
+        for bar, track, batch in placed:
+            left, pitch = min(axis.locate(at, bar.start), at.right - 2), height / len(batch)
+            right, top = max(left + 2, axis.locate(at, bar.end) - 1), at.top + pitch * track
             shapes[bar.colour] += f"M{px(left)} {px(top)}H{px(right)}V{px(top + pitch - 1)}H{px(left)}Z"
         return (path(f"{key}/{colour}", d, f"fill {colour}") for colour, d in shapes.items() if d)
 
-    return boxes.figure(pitch * len(ends), draw)
+    return boxes.figure(height, draw)
 
 
 def draw_deliveries(state: State, consumer: Consumer) -> Element | None:

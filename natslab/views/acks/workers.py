@@ -98,7 +98,8 @@ def _is_slow(worker: Worker, fastest: float) -> bool:
 def draw_workers(state: State, consumer: Consumer, workers: list[Worker], *, is_named: bool) -> Element:
     """Return a card for each of the first workers, and the totals of the rest."""
     shown, rest = sorted(workers[:MAX_WORKERS], key=lambda w: natural_key(w.name)), workers[MAX_WORKERS:]
-    slowest, fastest = max(each.pace for each in shown), _find_fastest(workers)
+    paces, fastest = [each.pace for each in shown if each.times], _find_fastest(workers)
+    slowest = max(paces) if len(paces) > 1 else 0
     rows = [boxes.text("workers", f"Workers of {consumer.name}" * is_named, parts.REMARK)]
     rows += [_draw_worker(each, slowest, is_slow=_is_slow(each, fastest)) for each in shown]
     if rest:
@@ -112,14 +113,15 @@ def draw_workers(state: State, consumer: Consumer, workers: list[Worker], *, is_
 
 
 def _draw_worker(worker: Worker, slowest: float, *, is_slow: bool) -> Element:
-    """Return a worker's card. Its bar is its pace out of `slowest` seconds."""
+    """Return a worker's card. Its bar is its pace out of `slowest` seconds, which is 0 without a rival."""
     key, count = worker.key, worker.deliveries
     # "2 deliveries" beside a message could be taken for the attempts of that message.
     total = f"got {count.format()} in total"
-    lines = [parts.heading(key, worker.name, remark=worker.fate or "slow" * is_slow, count=total)]
+    pace = f"{format_wait(round(worker.pace * 1e9))} to ack"
+    remark = worker.fate or "slow" * is_slow or pace * (worker.pace >= MIN_PACE > slowest)
+    lines = [parts.heading(key, worker.name, remark=remark, count=total)]
     if worker.times and slowest >= MIN_PACE:
-        time = format_wait(round(worker.pace * 1e9))
-        text = boxes.text(f"{key}/pace", f"{time} to ack", "t12 w6" if is_slow else parts.REMARK, "end")
+        text = boxes.text(f"{key}/pace", pace, "t12 w6" if is_slow else parts.REMARK, "end")
         lines.append(boxes.row((parts.bar(f"{key}/bar", worker.pace / slowest, "flight"), None), (text, 108)))
     holdings: list[Element] = []
     for word, colour in _COLOURS.items():

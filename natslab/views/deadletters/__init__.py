@@ -11,13 +11,14 @@ For lessons:
 
 from natslab.views._faults import keeps_headline
 from natslab.views.deadletters.fold import fold
-from natslab.views.deadletters.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.deadletters.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.deadletters.state import State, start
 from natslab.views.deadletters.summary import concerns, describe, table
 
 NARRATED = True
 
 __all__ = [
+    "FLUID",
     "NARRATED",
     "SIMPLE",
     "SOURCES",

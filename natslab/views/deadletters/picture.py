@@ -5,18 +5,23 @@ from __future__ import annotations
 from itertools import groupby
 
 from natslab._util.text import format_int
-from natslab.drawing import glyphs
-from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import WIDTH, Group, Legend, Scene
-from natslab.drawing.text import fit, short_name, text_width
+from natslab.drawing import boxes, glyphs
+from natslab.drawing.boxes import Element, Frame
+from natslab.drawing.pen import label, path
+from natslab.drawing.scene import Legend, Mark, Scene
+from natslab.drawing.shapes import px
+from natslab.drawing.text import short_name, text_width
+from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
-from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_caption, draw_slot
+from natslab.views._rows import GONE, KEPT
 from natslab.views.deadletters.state import MAX_ROWS, Message, State, Trail, select_trails
 from natslab.views.deadletters.summary import STATUS, describe, format_cause, format_presence, format_redrive
 
 TITLE = "Dead letters"
 SOURCES = "from acks, advisories and streams"
-SIMPLE = True  # fewer dead letters are drawn
+SIMPLE = FLUID = True  # the simple level draws fewer dead letters
+WIDE = 820  # width from which a dead letter has one line
+_HEADS = ("original", "≈ copy", "≈ redrive")
 SIMPLE_ROWS = 3
 MAX_ICONS = 6  # attempts drawn, the newest ones
 DEAD, DONE = "dead edge base-ground", "done edge base-ground"
@@ -37,46 +42,37 @@ LEGEND = {
 def draw(state: State) -> Scene:
     """Return the scene: a section per consumer, with a row for each of its dead letters."""
     scene = blank_scene(state, "deadletters", TITLE, SOURCES, *describe(state))
-    scene.width, y = state.width, 122
     rows = select_trails(state.trails(), MAX_ROWS if state.detail else SIMPLE_ROWS)
     if not rows:
         return scene
+    is_wide, elements = state.width >= WIDE, list[Element]()
     for (stream, consumer), trails in groupby(rows, lambda t: (t.letter.stream, t.letter.consumer)):
-        scene.marks.append(_draw_heading(stream, consumer, state.width, y))
-        y += 46
-        for trail in trails:
-            scene.marks.append(_draw_row(trail, state.width, y))
-            y += 54 if state.width == WIDTH else 94
-        y += 12
+        elements.append(_draw_heading(stream, consumer, is_wide))
+        elements += [_draw_row(trail, is_wide) for trail in trails]
     omitted = f"{format_int(state.total - len(rows))} more not shown. " * (state.total > len(rows))
     is_doubtful = any(trail.is_doubtful for trail in rows)
     evidence = (
         "? only the size and the start match" if is_doubtful else "≈ inferred from an identical payload"
     )
-    scene.marks.append(label("letters", LEFT, y + 4, omitted + evidence, "t11 ink3"))
-    scene.height = y + 18
+    elements.append(boxes.text("letters", omitted + evidence, "t12 ink3"))
+    sheet = boxes.lay_out(boxes.stack(*elements, gap=8), scene.width)
+    scene.marks, scene.height = sheet.marks, sheet.bottom + 12
     used = {sign for trail in rows for sign in _attempt_icons(trail)}
     used |= {_frame_style(t, m) for t in rows for m in (t.original, t.copy, t.redrive) if m}
     scene.legend = [entry for sign, entry in LEGEND.items() if sign in used]
     return scene
 
 
-def _column_xs(width: int) -> tuple[int, int, int]:
-    """Return the x of the original, copy and redrive columns for a picture of this width."""
-    return (410, 578, 756) if width == WIDTH else (LEFT, 180, 346)
-
-
-def _draw_heading(stream: str, consumer: str, width: int, y: float) -> Group:
+def _draw_heading(stream: str, consumer: str, is_wide: bool) -> Element:
     """Return a section's heading: the stream and consumer names, and the column captions."""
-    pen = Pen(f"consumer/{stream}/{consumer}")
-    runs = [(fit(stream, 200, "t14 w6"), "t14 w6"), (f"\u2002{fit(consumer, 200, 't13')}", "t13 ink2")]
-    pen.label("name", LEFT, 14, runs)
-    heads = dict(zip(_column_xs(width), ("original", "≈ copy", "≈ redrive"), strict=True))
-    if width == WIDTH:
-        heads |= {LEFT: "message", 204: "attempts"}
-    for x, head in heads.items():
-        pen.label(head, x, 38, "original (sequence)" if head == "original" else head, "t11 ink3")
-    return pen.group(f"Dead letters of consumer {short_name(consumer)}.", y=y)
+    key, heads = f"consumer/{stream}/{consumer}", ("message", "attempts") * is_wide + _HEADS
+    names = boxes.text(f"{key}/name", [(stream, "t14 w6"), (f"  {consumer}", "t13 ink2")])
+    captions = (
+        boxes.text(f"{key}/{head}", head.replace("original", "original (sequence)"), "t12 ink3")
+        for head in heads
+    )
+    lines = boxes.stack(names, boxes.row(*((each, None) for each in captions)))
+    return boxes.group(key, lines, title=f"Dead letters of consumer {short_name(consumer)}.")
 
 
 def _attempt_icons(trail: Trail) -> list[str]:
@@ -98,47 +94,70 @@ def _frame_style(trail: Trail, message: Message) -> str:
     return DEAD if message is {"stored": trail.original, "parked": trail.copy}.get(trail.status) else KEPT
 
 
-def _draw_row(trail: Trail, width: int, top: float) -> Group:
+def _draw_row(trail: Trail, is_wide: bool) -> Element:
     """Return one dead letter's row: its subject, attempts, cause, and original, copy and redrive."""
-    pen, original = Pen(trail.key), trail.original
-    pen.path("rule", f"M{LEFT} 0.5H{width - LEFT}", "edge hair")
-    text = f"“{fit(original.text, 150, 't12')}”" if original.text else ""
-    draw_caption(
-        pen, "what", LEFT, 27, (original.subject or f"message {original.seq}", text), 170, "t13 mono"
+    key, original, signs = trail.key, trail.original, _attempt_icons(trail)
+
+    def draw_icons(at: Frame) -> list[Mark]:
+        icons = (
+            glyphs.message(f"{key}/attempt/{i}", sign, at.left + 8 + 21 * i, at.y, 7.5)
+            for i, sign in enumerate(signs)
+        )
+        return [mark for icon in icons for mark in icon]
+
+    subject = boxes.text(f"{key}/what", original.subject or f"message {original.seq}", "t13 mono")
+    payload = boxes.text(f"{key}/what/more", f"“{original.text}”" * bool(original.text), "t12 ink3")
+    cause = short_name(format_cause(trail), 200)
+    attempts = (
+        boxes.figure(20, draw_icons, width=21 * len(signs)),
+        boxes.text(f"{key}/why", cause, parts.REMARK),
     )
-    for i, sign in enumerate(_attempt_icons(trail)):
-        pen.add(*glyphs.message(f"{trail.key}/attempt/{i}", sign, 212 + 23 * i, 19, 7.5))
-    pen.label("why", 204, 43, format_cause(trail), "t12 ink2", max_width=198 if width == WIDTH else 250)
-    _draw_trail(pen, trail, _column_xs(width), 27 if width == WIDTH else 70)
-    return pen.group(
-        f"Message {original.seq}, {short_name(format_cause(trail), 200)}; {STATUS[trail.status][0]}.", y=top
-    )
+    stations = [(each, None) for each in _draw_stations(trail)]
+    if is_wide:
+        texts = boxes.stack(subject, payload, gap=0), boxes.stack(*attempts, gap=0)
+        body = boxes.row(*((each, None) for each in texts), *stations, align="start")
+    else:
+        body = boxes.stack(
+            boxes.wrap(subject, payload, line_gap=0),
+            boxes.wrap(*attempts),
+            boxes.row(*stations, align="start"),
+        )
+    title = f"Message {original.seq}, {cause}; {STATUS[trail.status][0]}."
+    return boxes.group(key, boxes.stack(parts.rule(f"{key}/rule"), body, gap=8), title=title)
 
 
-def _draw_trail(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) -> None:
-    """Draw the original, its copy and its redrive joined by arrows, and a note if they cannot be matched."""
-    copy, parked, end = trail.copy, trail.status == "parked", 0.0
+def _draw_stations(trail: Trail) -> list[Element | None]:
+    """Return the original, its copy and its redrive, or a note in place of a copy that cannot be matched."""
+    copy, parked = trail.copy, trail.status == "parked"
     stations = [
         ("original", trail.original, format_presence(trail.original)),
         ("copy", copy, (copy.stream, "parked" if parked else format_presence(copy)[0]) if copy else ("", "")),
         ("redrive", trail.redrive, format_redrive(trail)),
     ]
-    for x, (name, message, lines) in zip(places, stations, strict=True):
-        if message is None:
-            continue
-        if lines[0] == "removed" and lines[1] in ("removed", "deleted", "purged"):
-            lines = (lines[1], "")  # the reason already implies the removal
-        if end:
-            style = "edge ink3" + " dash" * trail.is_doubtful
-            pen.path(f"{name}/way", f"M{end:.0f} {y}H{x - 6}", style, 1.25, arrow=True)
-            if trail.is_doubtful:
-                pen.label(f"{name}/doubt", x - 14, y - 6, "?", "t12 w6 middle")
-        frame = _frame_style(trail, message)
-        draw_slot(pen, name, x, y, message.seq, frame)
-        draw_caption(
-            pen, f"{name}/is", x + SLOT_WIDTH + 8, y, lines, 92, "t13 ink2" if frame == GONE else "t13 w6"
-        )
-        end = x + SLOT_WIDTH + 14 + min(92, max(text_width(lines[0], "t13 w6"), text_width(lines[1], "t12")))
-    if not trail.followed:
+    elements = [_draw_station(trail, name, each, lines) if each else None for name, each, lines in stations]
+    if not (trail.followed or copy):
         reason = "its payload is not unique" if trail.original.digest else "no payload to match"
-        pen.label("unfollowed", places[1], y + 4, f"not tracked: {reason}", "t12 ink3")
+        elements[1] = boxes.text(f"{trail.key}/unfollowed", f"not tracked: {reason}", "t12 ink3")
+    return elements
+
+
+def _draw_station(trail: Trail, name: str, message: Message, lines: tuple[str, str]) -> Element:
+    """Return a message's box with up to two lines about it. An arrow leads to all but the original."""
+    key, frame, number = f"{trail.key}/{name}", _frame_style(trail, message), str(message.seq or "?")
+    if lines[0] == "removed" and lines[1] in ("removed", "deleted", "purged"):
+        lines = (lines[1], "")  # the reason already implies the removal
+
+    def draw_arrow(at: Frame) -> list[Mark]:
+        style, y = "edge ink3" + " dash" * trail.is_doubtful, at.top + 13
+        head = f"M{px(at.right - 4)} {px(y - 4)}L{px(at.right)} {px(y)}L{px(at.right - 4)} {px(y + 4)}"
+        arrow = path(f"{key}/way", f"M{px(at.left)} {px(y)}H{px(at.right)}{head}", f"{style} none", 1.25)
+        return [arrow, *[label(f"{key}/doubt", at.left + 5, y - 5, "?", "t12 w6 middle")] * trail.is_doubtful]
+
+    sequence = boxes.text(f"{key}/seq", number, "t12 num" + " ink3" * (frame == GONE), "middle")
+    box = boxes.panel(key, sequence, frame, padding=(2, 4.5), radius=6, width=1 if frame == GONE else 1.6)
+    status = boxes.text(f"{key}/is", lines[0], "t13 ink2" if frame == GONE else "t13 w6")
+    cells = [(boxes.figure(26, draw_arrow), 16.0)] * (name != "original")
+    cells.append((box, max(30, text_width(number, "t12") + 10)))
+    caption = boxes.stack(status, boxes.text(f"{key}/is/more", lines[1], "t12 ink3"), gap=-2)
+    sign = boxes.limit(boxes.row(*cells, gap=4), sum(width + 4 for _, width in cells) - 4)
+    return boxes.wrap(sign, caption, line_gap=2)

@@ -6,7 +6,7 @@ from collections import Counter
 from itertools import chain, islice
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import first_short, short_name, shorten
+from natslab.drawing.text import first_short, short_name
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._counts import Count
@@ -95,9 +95,7 @@ def describe(state: State) -> tuple[str, str]:
             "it a new ID."
         )
     note = FAST_NOTE if state.fast else note
-    return shorten(sentence, 850, "t16 w5"), describe_staleness(
-        state, names=[t.letter.stream for t in trails]
-    ) or note
+    return sentence, describe_staleness(state, names=[t.letter.stream for t in trails]) or note
 
 
 def format_counts(state: State, trails: list[Trail]) -> str:

@@ -15,13 +15,15 @@ from natslab.tape.observations import Observation
 from natslab.views import _parts as parts
 from natslab.views._arrivals import draw_rate
 from natslab.views._backlogs import can_draw_dots, draw_backlogs, format_progress
-from natslab.views._captions import draw_captions
+from natslab.views._captions import Note, draw_captions
 from natslab.views._columns import (
     ROOMY,
+    SHORT_STREAM,
     Column,
     Wish,
     align,
     choose_columns,
+    count_fillers,
     single_out,
     wish_for_headline,
     wish_for_progress,
@@ -50,7 +52,7 @@ from natslab.views.stream.summary import (
 
 MAX_SHELVES = 4
 MAX_PAYLOAD_WIDTH = 110.0
-MAX_SHARED_ROWS = 4  # consumers with dots, of several streams together
+MAX_SHARED_ROWS = 4  # of dots, for several streams and their consumers together
 
 
 class Card:
@@ -66,13 +68,20 @@ class Card:
         self.state, self.stream, shown = state, stream, state.shown
         self.is_alone = len(shown) == 1
         self.consumers = list_consumers(state, stream.name) if stream.exists else []
-        is_crowded = not self.is_alone and sum(len(each.readers) for each in shown) > MAX_SHARED_ROWS
+        is_crowded = not self.is_alone and sum(1 + len(each.readers) for each in shown) > MAX_SHARED_ROWS
         self.has_dots = can_draw_dots(stream.record, self.consumers) and not is_crowded
+        self.omits_consumers = is_crowded and len(self.consumers) <= 2  # its captions name them
         self.rate = draw_rate(state, state.arrivals, stream.name)
-        texts = (
-            (slot.text for slot in stream.slots.values()) if self.is_alone and stream.messages < 30 else ()
+        slots = stream.slots.values() if self.is_alone and stream.messages < SHORT_STREAM else ()
+        # Without quotes, a number would look like a sequence.
+        self.payloads = {
+            slot.seq: f"“{slot.text}”" if slot.text.isdigit() else slot.text
+            for slot in slots
+            if slot.text != str(slot.seq)
+        }
+        widest = min(
+            MAX_PAYLOAD_WIDTH, max([ROOMY, *(text_width(t, "t12") + 2 for t in self.payloads.values())])
         )
-        widest = max([ROOMY, *(min(MAX_PAYLOAD_WIDTH, text_width(text, "t12") + 2) for text in texts)])
         wishes = self._list_wishes(events)
         self.columns = choose_columns(stream.record, stream.last, measure_row(state), wishes, widest)
         self.shelves = self._assign_shelves()
@@ -93,7 +102,9 @@ class Card:
         yield from single_out([duplicate.seq] if duplicate else [])
         yield from ((first - 1, last) for first, last in record.gaps[:-4:-1])
         yield from wish_for_progress(consumers)
-        yield from single_out(range(stream.last - 1, max(record.doubted, stream.last - 30), -1))
+        yield from single_out(
+            range(stream.last - 1, max(record.doubted, stream.last - count_fillers(record)), -1)
+        )
 
     def _assign_shelves(self) -> dict[str, list[Column]]:
         subjects = self.stream.shelves() if self.is_alone else []
@@ -102,7 +113,7 @@ class Card:
         if len(subjects) == 1:
             return {"" if "" in self.stream.subjects else subjects[0]: self.columns}
         known = {gone.seq: gone.subject for gone in self.stream.gone if gone.seq == gone.last}
-        shelves: dict[str, list[Column]] = {subject: [] for subject in (*subjects, "")}
+        shelves: dict[str, list[Column]] = {subject: [] for subject in ("", *subjects)}
         for column in self.columns:
             seqs = range(column.first, column.last + 1) if column.last - column.first < 200 else ()
             names = {
@@ -149,30 +160,25 @@ class Card:
         heading = None
         if subject:
             heading = draw_shelf_heading(stream, subject, has_count=len(self.shelves) > 1)
-        elif len(self.shelves) > 1:
+        elif len(self.shelves) > 1 and any(stream.record.within(c.first, c.last) for c in columns):
             heading = boxes.text(f"mixed/{name}", "several or unknown subjects", parts.REMARK)
         dots = align((each, draw_column(state, stream, each)) for each in columns)
         captions = [
             (c, write_caption(state, stream, c, self.has_dots) * (c in columns)) for c in self.columns
         ]
-        return boxes.stack(
-            heading, dots, self._draw_payloads(columns), draw_captions(f"captions/{name}", captions)
-        )
+        notes = [note for note in self._list_payloads() if note.column in columns]
+        return boxes.stack(heading, dots, draw_captions(f"captions/{name}", captions, notes))
 
-    def _draw_payloads(self, columns: list[Column]) -> Element | None:
-        """Return the payloads under their dots, on up to two lines; None unless all drawn ones fit."""
-        slots = {c: slot for c in self.columns if c.is_single and (slot := self.stream.slots.get(c.first))}
-        texts = {column: slot.text for column, slot in slots.items() if slot.text != str(slot.seq)}
-        for column, text in texts.items():
-            head, _, tail = text.partition(" ")
-            if not self.is_alone or max(text_width(head, "t12"), text_width(tail, "t12")) > column.width:
-                return None
-        key = f"msg/{self.stream.name}"
-        return align(
-            (c, boxes.text(f"{key}/{c.first}/note", texts[c], "t12 ink2", "middle"))
-            for c in columns
-            if c in texts
-        )
+    def _list_payloads(self) -> list[Note]:
+        """Return the payloads of the single messages, on up to two lines each; [] unless all of them fit."""
+        notes = []
+        for column in self.columns:
+            if column.is_single and (text := self.payloads.get(column.first)):
+                lines = [text] if text_width(text, "t12") <= column.width else text.split(" ", 1)
+                if any(text_width(line, "t12") > column.width for line in lines):
+                    return []
+                notes.append(Note(f"msg/{self.stream.name}/{column.first}/note", column, lines))
+        return notes
 
     def _draw_incidents(self) -> Iterator[Element]:
         """Yield a line each for rejected messages, duplicates, and a count that the server contradicts."""
@@ -197,11 +203,15 @@ class Card:
             dot = parts.dot(f"{name}/sign", sign, colour)
             yield boxes.row((dot, 2 * parts.DOT_RADIUS), (boxes.text(name, text), None))
 
+    def draw_backlogs(self) -> Element:
+        """Return its consumers as bars, each of which opens the acks view."""
+        return draw_backlogs(self.state, self.consumers, lambda c: {"opens": ["acks", c.stream, c.name]})
+
     def _draw_consumers(self) -> Element | None:
-        if not self.consumers:
+        if not self.consumers or self.omits_consumers:
             return None
         if not self.has_dots:
-            return draw_backlogs(self.state, self.consumers, lambda c: {"opens": ["acks", c.stream, c.name]})
+            return self.draw_backlogs()
         words: set[str] = set()
         rows = [self._draw_consumer(each, words) for each in self.consumers]
         usual = [(colour, each) for each, colour in COLOURS.items() if each in words and each != "due again"]

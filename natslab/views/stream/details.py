@@ -34,7 +34,12 @@ def draw_details(state: State, stream: Stream, shelves: Collection[str]) -> Elem
     facts = [boxes.text(key, text, parts.REMARK) for key, text in _list_facts(state, stream)]
     title = "Limits" if is_alone else f"Limits of {name}"
     limits = parts.section(
-        f"limits/{name}", title, gauges, boxes.stack(*facts, gap=2), remark=format_limits(stream), gap=8
+        f"limits/{name}",
+        title,
+        gauges,
+        boxes.stack(*facts, gap=2),
+        remark=f"retention: {format_limits(stream)}",
+        gap=8,
     )
     if not is_alone:
         return limits

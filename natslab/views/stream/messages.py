@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.boxes import Element
 from natslab.drawing.scene import Action
-from natslab.drawing.text import short_name
+from natslab.drawing.text import short_name, text_width
 from natslab.views import _parts as parts
 from natslab.views._columns import Column
 from natslab.views._message_rows import describe_partial, draw_stored_range
@@ -14,6 +14,7 @@ from natslab.views.stream.reasons import LIMITS, SHORT_REASONS, VACANCIES
 from natslab.views.stream.state import Slot, State, Stream
 from natslab.views.stream.summary import describe_removal, describe_slot_status, format_bytes, format_duration
 
+_MAX_NAME_WIDTH = 150  # in a caption, which does not wrap
 _DEAD_ENDS = {"exhausted": "reached max_deliver", "consumer": "no consumer", "passed": "skipped"}
 
 
@@ -63,11 +64,20 @@ def write_caption(state: State, stream: Stream, column: Column, has_consumer_row
     if slot.twice:
         return pluralize(slot.twice, "duplicate")
     if stream.limits.retention == "limits":
-        return "ring: its age" * (stream.expires(slot) > state.now and len(column.span) < 3)
-    if dead_end := _DEAD_ENDS.get(find_wait(stream, slot)):
+        return "ring: its age" * (slot.seq == stream.first < 100 and stream.expires(slot) > state.now)
+    if dead_end := _DEAD_ENDS.get(wait := find_wait(stream, slot)):
         return dead_end
-    count = sum(each.wants(slot.subject) and not each.settled(slot.seq) for each in stream.readers.values())
-    return f"kept for {pluralize(count, 'consumer')}" * (count > 0 and not has_consumer_rows)
+    names = [
+        name
+        for name, each in stream.readers.items()
+        if each.wants(slot.subject) and not each.settled(slot.seq)
+    ]
+    if has_consumer_rows or not names:
+        return ""
+    if stream.limits.retention == "workqueue":
+        return "ack pending" if wait == "ack" else "pending" * bool(wait)
+    is_named = len(names) == 1 and text_width(names[0], "t12") < _MAX_NAME_WIDTH
+    return f"kept for {short_name(names[0]) if is_named else pluralize(len(names), 'consumer')}"
 
 
 def draw_column(state: State, stream: Stream, column: Column) -> Element:

@@ -35,7 +35,11 @@ def draw(state: State) -> Scene:
     events = list_headline_events(state)
     cards = [Card(state, stream, events) for stream in shown[:MAX_CARDS]]
     drawing = boxes.stack(*(card.draw() for card in cards), _draw_others(shown[MAX_CARDS:]), gap=8)
-    sections = [draw_details(state, c.stream, c.shelves) for c in cards if state.detail and c.stream.exists]
+    sections = []
+    for card in (each for each in cards if state.detail and each.stream.exists):
+        sections.append(draw_details(state, card.stream, card.shelves))
+        if card.omits_consumers and card.consumers:
+            sections.append(boxes.pad(card.draw_backlogs(), top=10))
     sheet = boxes.lay_out(boxes.stack(drawing, *sections, gap=0), scene.width)
     scene.marks, scene.height, scene.controls = sheet.marks, sheet.bottom + 12, _list_controls(state)
     scene.flights = [flight for card in cards for flight in _list_flights(state, card.stream, sheet)]

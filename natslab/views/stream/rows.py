@@ -26,8 +26,6 @@ from natslab.views.stream.summary import (
     next_to_expire,
 )
 
-MAX_MESSAGES, FEW_MESSAGES = 24, 13
-
 
 def table(state: State) -> Table:
     """Return the table: rows for each stream, its oldest and newest messages, and its consumers.
@@ -49,11 +47,15 @@ def table(state: State) -> Table:
 
 def _list_columns(stream: Stream, shown: list[Stream]) -> list[Column]:
     """Return the messages and ranges that get a row. Several streams get fewer each."""
-    if len(shown) == 1:
-        return choose_columns(stream, MAX_MESSAGES)
-    lists = [choose_columns(each, FEW_MESSAGES, 2) for each in shown[:MAX_CARDS]]
-    are_short = all(len(each) <= 10 and all(c.kind != "rest" for c in each) for each in lists)
-    return choose_columns(stream, FEW_MESSAGES if are_short or len(shown) > 4 else MAX_MESSAGES, 2)
+    max_count, max_digits, lead = 24, 72, 3
+    if len(shown) > 1:
+        lists = [choose_columns(each, 13, 2) for each in shown[:MAX_CARDS]]
+        are_short = all(len(each) <= 10 and all(c.kind != "rest" for c in each) for each in lists)
+        max_count, max_digits, lead = (13, 41, 2) if are_short or len(shown) > 4 else (24, 100, 2)
+    # Saved notebooks compare these rows, which are fewer for longer sequence numbers.
+    return choose_columns(
+        stream, max(4, min(max_count, int(max_digits / (len(str(stream.last)) + 0.6)))), lead
+    )
 
 
 def _list_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:

@@ -66,11 +66,6 @@ def refusal_reason(answer: Answer) -> str:
     return ERROR_LABELS.get(answer.code, short_name(answer.error, 60))
 
 
-def display_name(stream: Stream, max_length: int = 18) -> str:
-    """Return the stream's name, sanitised and shortened to `max_length` characters."""
-    return short_name(stream.name, max_length)
-
-
 # --- the headline -----------------------------------------------------------------------------
 
 
@@ -104,7 +99,7 @@ def _summarize(state: State) -> tuple[str, Iterator[str]]:
         return _describe_streams(shown), _notes_for_streams(state, shown)
     stream = shown[0]
     if not stream.exists:
-        return f"{display_name(stream)} {describe_end(stream)}, along with its messages.", iter(
+        return f"{short_name(stream.name)} {describe_end(stream)}, along with its messages.", iter(
             [f"To create it again: {stream_add_command(stream.name)}"]
         )
     return describe_stream(stream), _notes(state, stream)
@@ -131,7 +126,7 @@ def _describe_empty(state: State) -> tuple[str, Iterator[str]]:
 
 def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
     """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
-    name, n, total = display_name(stream), stream.messages, stream.came
+    name, n, total = short_name(stream.name), stream.messages, stream.came
     if not total:
         kept = list_some([short_name(subject) for subject in stream.limits.subjects], 3)
         return f"{name} is empty. It stores messages published to {kept}." if kept else f"{name} is empty."
@@ -208,7 +203,7 @@ def _format_reasons(gone: dict[str, int]) -> str:
 
 def _describe_full(stream: Stream) -> str:
     """Return the headline for a full stream with discard "new": its size, what it refuses, and until when."""
-    name = display_name(stream)
+    name = short_name(stream.name)
     size = f"{format_int(stream.messages)} of {format_int(stream.limits.msgs)}"
     if stream.full == "max_bytes":
         size = f"{format_used(stream)} of {format_bytes(stream.limits.bytes)}"
@@ -239,7 +234,7 @@ def _rank_by_removals(streams: list[Stream]) -> list[Stream]:
 
 
 def _describe_fate(stream: Stream) -> str:
-    return describe_stream(stream) if stream.exists else f"{display_name(stream)} {describe_end(stream)}."
+    return describe_stream(stream) if stream.exists else f"{short_name(stream.name)} {describe_end(stream)}."
 
 
 def _describe_streams(streams: list[Stream]) -> str:
@@ -249,7 +244,7 @@ def _describe_streams(streams: list[Stream]) -> str:
     total = sum(s.messages for s in streams)
     verb = "keep all they have stored:" if all(s.record.is_complete for s in streams) else "hold"
     predicate = f"{verb} {pluralize(total, 'message')}" if total else "are empty"
-    names = join_names([display_name(s, 14) for s in streams])
+    names = join_names([short_name(s.name) for s in streams])
     return first_short(f"{names} {predicate}.", f"{len(streams)} streams {predicate}.")
 
 
@@ -261,9 +256,7 @@ def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
     yield describe_stale(state, streams)
     if len(streams) <= MAX_CARDS and (others := _rank_by_removals(streams)[1:]):
         fates = " ".join(map(_describe_fate, others))
-        shares = (
-            f"{display_name(s, 14)} {_format_share(s) if s.exists else describe_end(s)}" for s in others
-        )
+        shares = (f"{short_name(s.name)} {_format_share(s) if s.exists else describe_end(s)}" for s in others)
         yield fates if len(fates) <= NOTE else first_short(f"{', '.join(shares)}.", "")
     if (
         len({s.totals[0] for s in streams}) == 1
@@ -298,10 +291,10 @@ def describe_stale(state: State, streams: list[Stream]) -> str:
 def _origin_notes(stream: Stream) -> Iterator[str]:
     """Yield a sentence on the stream that this one mirrors, and one on those that it sources, if any."""
     if stream.limits.mirror:
-        yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
+        yield f"{short_name(stream.name)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
         origins = list_some([short_name(s) for s in stream.limits.sources], 4)
-        yield f"{display_name(stream)} sources messages from {origins}."
+        yield f"{short_name(stream.name)} sources messages from {origins}."
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:
