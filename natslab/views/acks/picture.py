@@ -71,8 +71,9 @@ def draw(state: State) -> Scene:
         if any(each is other for other in drawn)
     ]
     backlogs = None
+    if everyone[1:] and not (workers[1:] or any(each.fate or each.unanswered for each in workers)):
+        workers = []  # among several consumers, one idle worker is not worth its room
     if len(drawn) < len(everyone):
-        workers *= any(each.fate or each.unanswered for each in workers) or len(workers) > 1
         backlogs = boxes.panel("backlogs", draw_backlogs(state, everyone, lambda _: {"classes": "card"}))
     drawing = boxes.stack(
         draw_card("card", draw_stream(stream, columns, rate), *rows),

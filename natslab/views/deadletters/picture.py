@@ -114,8 +114,10 @@ def _draw_row(trail: Trail, is_wide: bool) -> Element:
     )
     stations = [(each, None) for each in _draw_stations(trail)]
     if is_wide:
-        texts = boxes.stack(subject, payload, gap=0), boxes.stack(*attempts, gap=0)
-        body = boxes.row(*((each, None) for each in texts), *stations, align="start")
+        is_long = text_width(original.subject, "t13 mono") > 300  # for two lines of its column
+        texts = boxes.stack(None if is_long else subject, payload, gap=0), boxes.stack(*attempts, gap=0)
+        cells = boxes.row(*((each, None) for each in texts), *stations, align="start")
+        body = boxes.stack(subject if is_long else None, cells)
     else:
         body = boxes.stack(
             boxes.wrap(subject, payload, line_gap=0),
