@@ -1,15 +1,10 @@
-"""How a message looks in the flow view, and at the simple levels of the acks, stream and raft views."""
+"""How a message looks: a dot with its number, and a ring for its timer."""
 
 from __future__ import annotations
 
 from natslab.drawing.pen import Pen
 from natslab.drawing.shapes import arc_path
 from natslab.drawing.text import text_width
-
-
-def choose_font(text: str, width: float) -> str:
-    """Return the type size for the number in a dot that is `width` pixels across."""
-    return next((f for f in ("t20", "t15") if text_width(text, f"{f} w6") + 22 <= width), "t12")
 
 
 def draw_face(
@@ -30,7 +25,7 @@ def draw_face(
     stretches the dot.
     """
     paint = {"stored": "edge stored base-panel2", "ghost": "ghost"}.get(colour, f"fill {colour}")
-    ink = {"stored": "", "ghost": " ink3 strike"}.get(colour, f" on {colour}")
+    ink = {"stored": "", "ghost": " ink3"}.get(colour, f" on {colour}")
     if width > 2 * r:
         pen.rect("o", x - width / 2, y - r, width, 2 * r, paint, r)
     else:
