@@ -208,6 +208,7 @@ async def fleet(lab):
         await client.flush()
     for i, (_, name) in enumerate(consumers):
         await fetch(await lab.connect(f"analytics-worker-{i}"), "FLEET_TELEMETRY", name, 5 + i % 7)
+    await asyncio.sleep(2.5)  # only the server's next reports can count a filtered consumer's backlog
 
 
 SYSTEMS = [edgex, dendrite, choria, wasmcloud, numaflow, knative, openfaas, ocis, argo, kine, fleet]

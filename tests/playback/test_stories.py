@@ -127,7 +127,7 @@ def test_duplicate_work_is_the_headline_until_it_is_old(run):
     run.wait(10)
     run.deliver(1, client="w2")
     marks = keyed(run.player.scene(detail=False))
-    assert all(f"worker/ORDERS/billing/{name}/line/1" in marks for name in ("w1", "w2"))
+    assert all(f"worker/ORDERS/billing/{name}/holding/1" in marks for name in ("w1", "w2"))
     run.answer("ack", 1, attempt=1)
     assert run.last.kind == "late ack"
     run.answer("ack", 1, client="w2")

@@ -146,6 +146,31 @@ def keys(scene: Scene) -> Counter[str]:
     return Counter([m.key for m in walk(scene.marks)] + [f.key for f in scene.flights])
 
 
+def _find_missing_rows(scene: Scene, row_keys: list[str]) -> list[str]:
+    """Return the keys of the table rows that have no mark, and that no mark counts.
+
+    In the acks and stream views, a range counts its messages, and the backlogs count the consumers.
+    """
+    marks = keyed(scene)
+
+    def is_counted(key: str) -> bool:
+        if match := re.fullmatch(r"(?:msg|rest|gap)/([^/]+)/(\d+)(@.*)?", key):
+            stream, seq = match[1], int(match[2])
+            ranges = (
+                m.state for k, m in marks.items() if k.startswith((f"rest/{stream}/", f"gap/{stream}/"))
+            )
+            is_in_range = any(each and each["first"] <= seq <= each["last"] for each in ranges)
+            is_at_backlog = bool(match[3]) and f"lane/{stream}/{match[3][1:]}" not in marks
+            return is_in_range or is_at_backlog or (not match[3] and f"msg/{stream}/{seq}" in marks)
+        if key == "streams":
+            return True  # the sum of the cards
+        return key.startswith(("lane/", "reader/", "more")) and any(k.startswith("consumers/") for k in marks)
+
+    return [
+        k for k in row_keys if k not in marks and not (scene.view in ("acks", "stream") and is_counted(k))
+    ]
+
+
 def snapshotted(value: Any) -> Any:
     """Add a text, or a list of texts, to the test's `[texts]` snapshot and return it.
 
@@ -175,7 +200,7 @@ def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     table = view.table(state)
     assert all(len(row) == len(table.columns) for row in table.rows)
     assert len(table.keys) == len(table.rows)
-    missing = [key for key in table.keys if key not in counts]
+    missing = _find_missing_rows(scene, table.keys)
     assert not missing, f"rows without a mark: {missing}"
 
     sentences = view.describe(state)
@@ -252,7 +277,7 @@ def check_narrow(view: Any, state: Any) -> str:
     counts = keys(scene)
     doubled = [key for key, n in counts.items() if n > 1]
     assert not doubled, f"keys twice, narrow: {doubled}"
-    missing = [key for key in view.table(state).keys if key not in counts]
+    missing = _find_missing_rows(scene, view.table(state).keys)
     assert not missing, f"rows without a mark, narrow: {missing}"
     svg = to_svg(scene)
     if _is_drawn_twice():

@@ -391,6 +391,8 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
             return None  # the messages that are missing may lie on either side
         if not consumer.filters or not total:
             return total
+        if total > len(stream.subjects):
+            return None
         known = Counter(subject for s, subject in stream.subjects.items() if s >= start and stream.holds(s))
         if known.total() != total:
             return None
