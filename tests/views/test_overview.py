@@ -171,3 +171,15 @@ def test_a_stream_without_a_leader_is_named_once_when_it_becomes_a_finding():
     missing = msgspec.structs.replace(finding("ORDERS"), rule="stream missing")
     named = overview.describe(shown(findings=[missing], leaderless=["ORDERS"]).state)
     assert named == overview.describe(shown(findings=[missing]).state)
+
+
+@pytest.mark.parametrize("findings", [[], [finding("billing")]])
+def test_a_running_lab_server_without_a_report_is_named_and_not_counted_as_checked(findings):
+    def replay(*servers):
+        report = Overview(servers=CLUSTER, all_servers=True, findings=findings, counts={"streams": 1})
+        return Replay(overview, servers=servers).snap("overview", report)
+
+    whole, partial = replay("n1", "n2", "n3"), replay("n1", "n2", "n3", "n4")
+    assert overview.describe(partial.state)[0].split()[0] != overview.describe(whole.state)[0].split()[0]
+    assert mentions(overview.describe(partial.state), "n4")
+    assert "rest/tick" in whole.check() and "rest/tick" not in partial.check()

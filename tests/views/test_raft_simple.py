@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from natslab.tape.event import Snap
 from natslab.views import raft
-from tests.views.pictures import PANE_HEIGHT, check_simple, find_covered_texts, keyed, keys
+from tests.views.pictures import PANE_HEIGHT, check_simple, find_covered_texts, keyed, keys, numbers
 from tests.views.rafts import Rig
 
 
@@ -140,3 +140,18 @@ def test_replica_with_the_whole_log_has_the_leaders_messages_only_until_its_own_
     assert counts(draw(rig.state))[1] == counts(draw(rig.state))[0]
     rig.beat(3)
     assert counts(draw(rig.state))[1] == (0, 0)
+
+
+def test_row_of_messages_shows_that_older_ones_are_left_out():
+    for last, is_cut in (3, False), (30, True):
+        marks = keyed(draw(report(Rig().healthy(), last).state))
+        assert f"messages/n1/{last}" in marks and ("messages/n1/older" in marks) == is_cut
+
+
+def test_lost_heartbeats_are_not_counted_beside_the_streams_messages():
+    rig = Rig().healthy()
+    rig.isolate("n1")
+    rig.beat(3)
+    marks = keyed(draw(rig.state))
+    assert marks["link/n1|n2"].state["lost"] == 3
+    assert not any(numbers(text) for text, _ in marks["label/n1|n2"].runs)

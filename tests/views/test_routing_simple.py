@@ -1,8 +1,12 @@
 """The simple level of the routing view, and the steps of its replay."""
 
+import string
+
 from natslab.playback.player import Player
 from natslab.tape.event import Conn
 from natslab.views import routing
+from natslab.views.routing.receivers import MAX_CARDS
+from natslab.views.routing.state import MAX_HOPS
 from tests.views.pictures import PANE_HEIGHT, check_simple, keyed, keys, numbers
 from tests.views.routings import Story, mismatches, shop
 
@@ -63,3 +67,14 @@ def test_buttons_subscribe_and_publish(lab):
     lab.run(card.actions[0].line)
     lab.settle()
     assert [message.receivers for message in player.at().messages] == [[card.state["client"]]] * 2
+
+
+def test_last_card_counts_only_deliveries_to_its_own_subscriptions():
+    story = Story()
+    for i in range(MAX_HOPS + 50):
+        story.sub(f"web{i}", "news")
+    for letter in string.ascii_lowercase[: MAX_CARDS + 2]:
+        story.sub(letter, letter)
+    story.pub("editor", "news", dry=True)  # no client reports a receipt, and the trace is cut short
+    rest = keyed(routing.draw(story.state))["sub/more"]
+    assert numbers(rest.title) == {"5", "0"}

@@ -74,3 +74,9 @@ def test_clusters_that_do_not_fit_side_by_side_are_stacked_and_can_be_cut():
 def test_dots_of_a_traced_message_cross_no_text():
     scene = check_simple(topology, traced().state)
     assert len(scene.flights) == 3 and not find_covered_texts(scene)
+
+
+@pytest.mark.parametrize(("servers", "is_labelled"), [(3, True), (5, False)])
+def test_curved_route_is_labelled_only_where_no_other_passes_under_it(servers, is_labelled):
+    marks = simple_marks(topology, busy(servers).state)
+    assert ("wire/n1>n3/rate" in marks) == is_labelled and "wire/n1>n2/rate" in marks

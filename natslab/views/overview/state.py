@@ -12,6 +12,7 @@ from natslab.views._findings import format_rule
 
 MAX_ROWS = 5  # findings that are drawn
 MAX_LISTED = 200  # findings in the table
+_AWAY = ("down", "frozen")
 
 
 class State(ViewState, kw_only=True):
@@ -21,14 +22,28 @@ class State(ViewState, kw_only=True):
     resolved: list[Finding] = []  # the problems that the latest change of the findings has ended
 
     @property
+    def unreported(self) -> list[str]:
+        """The lab's running servers that `overview` does not mention, such as one that is cut off."""
+        if self.overview is None or self.is_attached or not self.overview.servers:
+            return []
+        known = {*(node.name for node in self.overview.servers), *self.overview.unreached}
+        return [name for name, status in self.servers.items() if status not in _AWAY and name not in known]
+
+    @property
     def current(self) -> Overview | None:
-        """`overview`, in which a lab's stopped and frozen servers are not up, even if no poll shows that."""
-        away = [name for name, status in self.servers.items() if status in ("down", "frozen")]
-        if self.overview is None or self.is_attached or not (away and self.overview.servers):
-            return self.overview
-        nodes = {node.name: node for node in self.overview.servers}
+        """`overview` with what the lab knows better than any poll.
+
+        Its stopped and frozen servers are not up, and the check is incomplete if a running one is missing.
+        """
+        overview = self.overview
+        if overview is None or self.is_attached or not overview.servers:
+            return overview
+        away = [name for name, status in self.servers.items() if status in _AWAY]
+        nodes = {node.name: node for node in overview.servers}
         nodes |= {name: replace(nodes.get(name) or Node(name), up=False) for name in away}
-        return replace(self.overview, servers=list(nodes.values()))
+        if unreported := self.unreported:
+            overview = replace(overview, complete=False, unreached=[*overview.unreached, *unreported])
+        return replace(overview, servers=list(nodes.values())) if away else overview
 
     @property
     def findings(self) -> list[Finding]:

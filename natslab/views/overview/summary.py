@@ -75,6 +75,8 @@ def describe(state: State) -> tuple[str, str]:
     if (overview := state.current) is None or not overview.servers:
         return describe_outage(state) or "No server has reported yet, so nothing could be checked.", ""
     notes = ["Only findings that match your filter are shown."] if state.of else []
+    if unreported := [short_name(name) for name in state.unreported]:
+        notes.append(f"No report has arrived from {list_some(unreported, 2)}.")
     sentence, leaderless = headline(overview), _describe_leaderless(overview)
     if leaderless and not overview.problems:  # a finding waits for longer than an election takes
         sentence = first_fitting(_describe_servers(overview) + leaderless, leaderless)

@@ -28,6 +28,7 @@ from natslab.views.raft.summary import format_role, format_vote
 MIN_SILENCE = 1.5  # seconds without a heartbeat that are more than the pause between two
 _LONG_SILENCE = 3.0  # seconds from which a card states it; a busy machine reports heartbeats late
 _PADDING, _DOT_GAP = 12.0, 4.0
+_OLDER = "older", "…", "stored"  # the key, text and colour of the dot for messages that are not drawn
 
 
 def draw_server(state: State, group: Group, name: str) -> Element:
@@ -139,13 +140,15 @@ def _draw_messages(state: State, group: Group, name: str) -> Element:
     if stored and stored.messages == stored.last - stored.first + 1:
         sequences = range(stored.last, stored.first - 1, -1)
     elif stored and stored.messages:
-        newest.append(("older", "…", "stored"))
+        newest.append(_OLDER)
 
     def measure(available: float) -> Block:
         dots = list(newest)
         room = available + _DOT_GAP - sum(parts.dot_width(text) + _DOT_GAP for _, text, _ in dots)
         for sequence in map(str, sequences):
             if (room := room - parts.dot_width(sequence) - _DOT_GAP) < 0:
+                if len(dots) > 2:
+                    dots[-1] = _OLDER
                 break
             dots.append((sequence, sequence, "stored"))
         drawn = (parts.dot(f"{key}/{part}", text, colour) for part, text, colour in reversed(dots))

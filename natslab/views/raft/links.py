@@ -91,9 +91,7 @@ def draw_links(
             )
         )
         if has_labels and len(group.peers) <= MAX_TRIANGLE:
-            label = _draw_label(
-                f"label/{link_key(a, b)}", group, wire, message if is_open else None, bool(sender)
-            )
+            label = _draw_label(f"label/{link_key(a, b)}", wire, message if is_open else None, bool(sender))
             labels += _place_label(label, curves[a, b])
     return [*idle, *used, *labels]
 
@@ -114,11 +112,11 @@ def _draw_fault(pen: Pen, wire: Wire, curve: Curve) -> None:
     )
 
 
-def _draw_label(key: str, group: Group, wire: Wire | None, message: Message | None, is_used: bool) -> Element:
-    """Return a link's fault with the messages that it lost, or else what travels on it."""
+def _draw_label(key: str, wire: Wire | None, message: Message | None, is_used: bool) -> Element:
+    """Return a link's fault, or else what travels on it."""
     if wire and wire.state in _BLOCKED:
-        lost = _count_lost(group, wire)
-        return boxes.text(key, [(wire.state, "t12 w6"), (f", {lost} lost" * bool(lost), "t12 ink2")])
+        # A count of its lost RAFT messages would be read as one of the stream's, so only the tooltip has it.
+        return boxes.text(key, wire.state, "t12 w6")
     if message:
         return boxes.text(key, _label_message(message)[0], "t12 w6")
     if wire and wire.state == "delayed":

@@ -83,7 +83,7 @@ def _draw_title(state: State, group: Group) -> Element:
     absent = join_names(others) if sum(map(len, others)) <= 20 else pluralize(len(others), "other server")
     remark, kind, name = f"not on {absent}" * bool(others), group.type, group.title
     if group.type == "meta":
-        kind, remark = "", "tracks streams and their placement"
+        kind, remark = "", "decides which streams exist"
     title = f"{name} is on {join_names(group.peers)}."
     return boxes.group("group/title", parts.title("group/title", name, kind, remark), title=title)
 

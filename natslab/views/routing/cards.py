@@ -244,17 +244,24 @@ def _describe_share(shown: Shown, verdicts: list[Verdict]) -> str:
 def _describe_together(shown: Shown, receiver: Receiver) -> str:
     """Return a few words on what several subscriptions got of what is shown."""
     verdicts, v = receiver.verdicts, receiver.leader
-    reached = sum(each.has_received for each in verdicts)
     if receiver.kind == "rest" and shown.subject:
-        is_exact = shown.reach.is_exact or not (shown.is_partial or any(each.unknown for each in verdicts))
-        # A trace keeps only its first deliveries, but counts them all.
-        elsewhere = sum(each.has_received for each in shown.verdicts) - reached
-        return f"{Count(max(reached, shown.reached - elsewhere), is_exact).format()} of them reached"
+        return f"{_count_reached(shown, verdicts).format()} of them reached"
     if not v.has_received:
         return _describe_outcome(shown, v)
     if receiver.kind == "queue" and shown.message:
         return v.note
     return _describe_share(shown, verdicts)
+
+
+def _count_reached(shown: Shown, verdicts: list[Verdict]) -> Count:
+    """Return how many of these subscriptions got what is shown."""
+    # A trace keeps only its first deliveries but counts them all. The others went to those that `is_traced`.
+    unnamed = max(0, shown.reached - sum(v.has_received for v in shown.verdicts))
+    here = sum(v.is_traced for v in verdicts)
+    elsewhere = sum(v.is_traced for v in shown.verdicts) - here
+    certain = min(here, max(0, unnamed - elsewhere))
+    is_exact = certain == min(here, unnamed) and all(v.is_traced for v in verdicts if v.unknown)
+    return Count(sum(v.has_received for v in verdicts) + certain, is_exact)
 
 
 def _list_fields(state: State, shown: Shown, v: Verdict) -> dict[str, Any]:

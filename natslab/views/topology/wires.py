@@ -151,7 +151,9 @@ def _draw_label(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> l
         x, max_width = (low + high) / 2, high - low + 2
     if not flat:
         clear = box_a is not None and box_a is box_b and len(box_a.nodes) <= MAX_LABELLED
-        max_width = topo.plan.pitch - 6 if clear else 0.0
+        # Among more than three servers, other links pass under a curved one, and would cross out its type.
+        is_type = text == wire.type and box_a is not None and len(box_a.nodes) > 3
+        max_width = topo.plan.pitch - 6 if clear and not is_type else 0.0
     if not text or text_width(text, "t12") > max_width:
         return []
     strong, kind = (" w6", "late") if wire.state == "delayed" else (" ink2", "rate")
