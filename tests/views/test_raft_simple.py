@@ -155,3 +155,24 @@ def test_lost_heartbeats_are_not_counted_beside_the_streams_messages():
     marks = keyed(draw(rig.state))
     assert marks["link/n1|n2"].state["lost"] == 3
     assert not any(numbers(text) for text, _ in marks["label/n1|n2"].runs)
+
+
+def test_leader_has_a_count_of_votes_only_if_a_quorum_of_them_was_seen():
+    rig = Rig(5).healthy()
+    assert numbers(keyed(draw(rig.state))["srv/n1/activity"].runs[0][0]) == {"5"}
+    rig.ask("n2", 2)
+    rig.grant("n3", "n2")
+    rig.win("n2")
+    assert "srv/n2/activity" not in keyed(draw(rig.state))
+
+
+def test_majority_commits_only_with_its_own_leader_and_the_old_one_is_then_marked():
+    def read(key):
+        return keyed(draw(rig.state))[f"{key}/text"].runs[0][0]
+
+    rig = Rig().healthy()
+    rig.isolate("n1")
+    without_leader = read("quorum")
+    rig.elect("n2", 2)
+    assert read("quorum") != without_leader
+    assert read("srv/n1/role") != read("srv/n2/role")

@@ -78,3 +78,19 @@ def test_last_card_counts_only_deliveries_to_its_own_subscriptions():
     story.pub("editor", "news", dry=True)  # no client reports a receipt, and the trace is cut short
     rest = keyed(routing.draw(story.state))["sub/more"]
     assert numbers(rest.title) == {"5", "0"}
+
+
+def test_unknown_delivery_has_its_own_sign():
+    story = Story().sub("sensor", "news").sub("ann", "news").sub("ben", "sport")
+    story.state.mqtt.append("sensor")
+    story.pub("editor", "news", without="sensor")
+    marks = keyed(draw(story))
+    assert len({marks[f"sub/{name}/1/name"].runs[0][0][0] for name in ("sensor", "ann", "ben")}) == 3
+
+
+def test_message_with_an_incomplete_trace_is_not_called_dropped():
+    story = Story()
+    story.pub("till", "orders.new")
+    assert "fate" in keyed(draw(story))
+    story.state.last.is_trace_incomplete = True
+    assert "fate" not in keyed(draw(story))

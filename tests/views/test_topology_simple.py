@@ -80,3 +80,11 @@ def test_dots_of_a_traced_message_cross_no_text():
 def test_curved_route_is_labelled_only_where_no_other_passes_under_it(servers, is_labelled):
     marks = simple_marks(topology, busy(servers).state)
     assert ("wire/n1>n3/rate" in marks) == is_labelled and "wire/n1>n2/rate" in marks
+
+
+@pytest.mark.parametrize("fault", ["cut", "held"])
+def test_link_between_stacked_panels_has_a_cross_only_if_it_is_cut(fault):
+    state = supercluster(leaf=True).link("edge1", "EAST-n1", fault, "leafnode").state
+    marks = keyed(check_simple(topology, state))
+    assert marks["srv/EAST-n1"].y < marks["srv/WEST-n1"].y < marks["srv/edge1"].y
+    assert any(key.endswith("/cross") for key in marks) == (fault == "cut")
