@@ -119,7 +119,9 @@ def draw_position(state: State, member: Member, *, has_index: bool = True) -> El
     """Return a member's term and the last index of its log; for a server that is not up, its last term."""
     key, term = f"srv/{member.name}", f"term {format_int(member.term)}" if member.term else "term unknown"
     if member.term and not is_up(state, member.name):
-        return boxes.text(f"{key}/last", f"was in {term}", parts.COUNT)
+        # Two texts, so that a narrow card keeps the term with its number.
+        texts = boxes.text(f"{key}/was", "was in", parts.COUNT), boxes.text(f"{key}/last", term, parts.COUNT)
+        return boxes.wrap(*texts, gap=2, line_gap=0)
     index = f"log index {format_int(member.log.last)}" * bool(has_index and member.log.last)
     texts = boxes.text(f"{key}/term", term, "t12 num"), boxes.text(f"{key}/index", index, parts.COUNT)
     return boxes.wrap(*texts, gap=6, line_gap=0)
