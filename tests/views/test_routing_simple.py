@@ -1,8 +1,12 @@
 """The simple level of the routing view, and the steps of its replay."""
 
+import string
+
 from natslab.playback.player import Player
 from natslab.tape.event import Conn
 from natslab.views import routing
+from natslab.views.routing.receivers import MAX_CARDS
+from natslab.views.routing.state import MAX_HOPS
 from tests.views.pictures import PANE_HEIGHT, check_simple, keyed, keys, numbers
 from tests.views.routings import Story, mismatches, shop
 
@@ -63,3 +67,30 @@ def test_buttons_subscribe_and_publish(lab):
     lab.run(card.actions[0].line)
     lab.settle()
     assert [message.receivers for message in player.at().messages] == [[card.state["client"]]] * 2
+
+
+def test_last_card_counts_only_deliveries_to_its_own_subscriptions():
+    story = Story()
+    for i in range(MAX_HOPS + 50):
+        story.sub(f"web{i}", "news")
+    for letter in string.ascii_lowercase[: MAX_CARDS + 2]:
+        story.sub(letter, letter)
+    story.pub("editor", "news", dry=True)  # no client reports a receipt, and the trace is cut short
+    rest = keyed(routing.draw(story.state))["sub/more"]
+    assert numbers(rest.title) == {"5", "0"}
+
+
+def test_unknown_delivery_has_its_own_sign():
+    story = Story().sub("sensor", "news").sub("ann", "news").sub("ben", "sport")
+    story.state.mqtt.append("sensor")
+    story.pub("editor", "news", without="sensor")
+    marks = keyed(draw(story))
+    assert len({marks[f"sub/{name}/1/name"].runs[0][0][0] for name in ("sensor", "ann", "ben")}) == 3
+
+
+def test_message_with_an_incomplete_trace_is_not_called_dropped():
+    story = Story()
+    story.pub("till", "orders.new")
+    assert "fate" in keyed(draw(story))
+    story.state.last.is_trace_incomplete = True
+    assert "fate" not in keyed(draw(story))

@@ -74,3 +74,17 @@ def test_clusters_that_do_not_fit_side_by_side_are_stacked_and_can_be_cut():
 def test_dots_of_a_traced_message_cross_no_text():
     scene = check_simple(topology, traced().state)
     assert len(scene.flights) == 3 and not find_covered_texts(scene)
+
+
+@pytest.mark.parametrize(("servers", "is_labelled"), [(3, True), (5, False)])
+def test_curved_route_is_labelled_only_where_no_other_passes_under_it(servers, is_labelled):
+    marks = simple_marks(topology, busy(servers).state)
+    assert ("wire/n1>n3/rate" in marks) == is_labelled and "wire/n1>n2/rate" in marks
+
+
+@pytest.mark.parametrize("fault", ["cut", "held"])
+def test_link_between_stacked_panels_has_a_cross_only_if_it_is_cut(fault):
+    state = supercluster(leaf=True).link("edge1", "EAST-n1", fault, "leafnode").state
+    marks = keyed(check_simple(topology, state))
+    assert marks["srv/EAST-n1"].y < marks["srv/WEST-n1"].y < marks["srv/edge1"].y
+    assert any(key.endswith("/cross") for key in marks) == (fault == "cut")
