@@ -21,7 +21,7 @@ from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import MARGIN, TOP, Group, Mark
 from natslab.drawing.text import Run, font_size, isolate, runs_width, sanitize_text, wrap_runs
 
-MAX_LINES = 8  # of one text; names and subjects of any usual length need fewer
+MAX_LINES = 12  # of one text; names and subjects of any usual length need fewer
 MAX_ASIDE = 0.3  # share of the width up to which an aside stays on the first line of a text that wraps
 
 

@@ -10,7 +10,7 @@ from natslab.drawing.text import shorten, text_width, wrap_runs
 
 BUTTONS_WIDTH = 142  # reserved for the renderer's buttons in a narrow header
 WIDE_BUTTONS_WIDTH = 260  # and in a wide one
-MAX_LINES = 6  # of a headline or a note
+MAX_LINES = 8  # of a headline or a note
 MIN_LARGE_WIDTH = 520  # of a scene whose headline has the large type
 BADGE_WIDTH = 92  # of the badge for an external system
 

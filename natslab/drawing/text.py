@@ -23,7 +23,8 @@ _WIDTHS = {
     92: "ΜωМФЪЫжфшщюљњ", 99: "mMW@%—…Ææ", 109: "ŒœЖШЩЮ",
 }  # fmt: skip
 _EM = {c: n / 100 for n, cs in _WIDTHS.items() for c in cs} | dict.fromkeys("ABCKRVXZ", 0.7)
-SLACK, BOLD, OTHER = 1.04, 1.16, 0.66
+SLACK, BOLD = 1.04, 1.16
+OTHER, WIDE, EMOJI = 0.66, 1.03, 1.32  # ems of unlisted characters
 #: Where a line may end, from the best place to the worst. Numbers keep their units, and letters accents.
 _BREAKS = [
     re.compile(pattern)
@@ -51,7 +52,7 @@ def text_width(text: str, classes: str) -> float:
     # fsum, because sum() rounds differently since Python 3.12, which would move marks between versions.
     if "mono" in names:
         return size * math.fsum(MONO_EM * (2 if _is_double_width(c) else 1) for c in text)
-    em = math.fsum(2 * OTHER if _is_double_width(c) else _EM.get(c, OTHER) for c in text)
+    em = math.fsum((EMOJI if c >= "\U0001f000" else WIDE) if _is_double_width(c) else _EM.get(c, OTHER) for c in text)
     return size * em * SLACK * (BOLD if "w6" in names else 1)
 
 

@@ -243,13 +243,15 @@ export class Flights {
     el.replaceChildren(...parts);
   }
 
-  /** Number the dots' badges by start time, which shows their order when motion is reduced. */
+  /** Number the dots' badges by start time, which shows their order when motion is reduced. Of dots in one place, only the latest has one. */
   private numberBadges(): void {
     const inOrder = [...this.dots.values()].filter(dot => !dot.flight.seconds).sort((a, b) => a.flight.t0 - b.flight.t0);
+    const latestAt = new Map(inOrder.map(dot => [`${dot.flight.x} ${dot.flight.y}`, dot]));
     inOrder.forEach((dot, i) => {
       const badge = dot.el.querySelector('.nl-badge');
-      if (badge && badge.textContent !== String(i + 1)) {
-        badge.textContent = String(i + 1);
+      const text = latestAt.get(`${dot.flight.x} ${dot.flight.y}`) === dot ? String(i + 1) : '';
+      if (badge && badge.textContent !== text) {
+        badge.textContent = text;
       }
     });
   }
