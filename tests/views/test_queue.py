@@ -510,16 +510,6 @@ def test_a_rate_replaces_the_dots_while_a_group_is_busy() -> None:
     assert "hull/workers/rate" not in keyed(calm) and sum(bool(m.message) for m in calm.marks) == 32
 
 
-def test_history_has_every_message_and_ends_for_a_member_that_left() -> None:
-    story = crowd(3, 600)
-    story.close("w3")
-    story.t += 3600
-    story.pub(900)
-    lanes = story.group().lanes
-    assert all(sum(lane.slots) == lane.count for lane in lanes.values())
-    assert 4 < len(lanes["w3"].slots) < len(lanes["w1"].slots) / 2
-
-
 def test_hovering_one_copy_highlights_the_others() -> None:
     story = members("w1", "w2")
     story.sub("audit")

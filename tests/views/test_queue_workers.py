@@ -34,6 +34,9 @@ class Jobs:
         assert_legible(scene)
         return scene
 
+    def list_slow(self):
+        return [key.split("/")[2] for key in keyed(self.draw()) if key.endswith("/slow/box")]
+
     def colours(self):
         """Return the colour of each dot by its number and its worker."""
         dots = (mark for mark in self.draw().marks if mark.message)
@@ -72,3 +75,51 @@ def test_a_job_is_not_called_acked_after_its_consumer_was_deleted():
     run.add(Deliver(stream="S", consumer="c", seq=1, cseq=1, client="a"))
     run.snap("consumer", {"stream": "S", "name": "c", "gone": True})
     assert [entry.classes for entry in queue.draw(run.state).legend] == ["fill stored"]
+
+
+def test_one_long_job_does_not_make_a_worker_slow(jobs):
+    for seq in range(1, 11):
+        jobs.work("ab"[seq % 2], seq, 5 if seq == 4 else 0.01)
+    assert not jobs.list_slow()
+
+
+def test_a_worker_is_slow_only_after_three_acks(jobs):
+    for seq in range(1, 7):
+        assert not jobs.list_slow()
+        jobs.work(*(("a", seq) if seq < 4 else ("b", seq, 0.5)))
+    assert jobs.list_slow() == ["b"]
+
+
+def test_a_worker_is_not_slow_for_a_few_milliseconds(jobs):
+    for seq in range(1, 11):
+        jobs.work("ab"[seq % 2], seq, (0.001, 0.01)[seq % 2])
+    assert not jobs.list_slow()
+
+
+def test_a_worker_is_not_slow_because_it_fetches_batches(jobs):
+    for seq in range(1, 21):
+        jobs.deliver("batch", seq)
+    for seq in range(1, 21):
+        jobs.add(Ack(stream="S", consumer="c", seq=seq, verb="ack", attempt=1, client="batch"), 0.05)
+    for seq in range(21, 26):
+        jobs.work("single", seq, 0.05)
+    assert not jobs.list_slow()
+
+
+def test_outcomes_that_the_ledger_has_forgotten_are_not_all_called_acked(jobs):
+    jobs.work("a", 1, verb="term")
+    for seq in range(2, 1201):
+        jobs.work("a", seq)
+    assert {entry.classes: entry.count for entry in jobs.draw().legend} == {
+        "fill done": 1199,
+        "fill stored": 1,
+    }
+
+
+def test_a_job_that_another_client_acked_is_not_timed(jobs):
+    jobs.deliver("a", 1)
+    jobs.add(Ack(stream="S", consumer="c", seq=1, verb="ack", attempt=1, client="b"), 1)
+    jobs.work("c", 2)
+    assert [key for key in keyed(jobs.draw()) if key.startswith("pace/") and key.count("/") == 2] == [
+        "pace/c/c"
+    ]

@@ -14,7 +14,6 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import MARGIN, Mark
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import sanitize_text, short_name, text_width
-from natslab.views._placing import place
 from natslab.views.events.state import Entry, State
 
 MAX_LANES = 9
@@ -93,7 +92,7 @@ def draw_headings(state: State, lanes: list[Lane], top: float) -> tuple[list[Mar
             runs = [(lane.name, "t12 ink2"), (f"  in {cluster}" * bool(cluster), "t12 ink3")]
             starts.append(top + 3)
             name = boxes.text(f"lane/{lane.name}/name", runs)
-            top = place(pen, name, lane.x + 5, top, state.width - MARGIN - lane.x - 5)
+            top = boxes.put(pen, name, lane.x + 5, top, state.width - MARGIN - lane.x - 5)
         for lane, start in zip(lanes, starts, strict=True):
             pen.path(f"{lane.name}/stem", f"M{lane.x:g} {start:g}V{top + STAIR + 4:g}", "edge line")
         return pen.marks, top + STAIR

@@ -8,7 +8,6 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import TOP, Legend, Mark, Scene
 from natslab.drawing.text import isolate, sanitize_text, wrap_runs
 from natslab.views._contract import REPORT_SOURCES, blank_scene
-from natslab.views._placing import place
 from natslab.views.events.icons import draw_icon
 from natslab.views.events.lanes import (
     MIN_WIDE,
@@ -52,7 +51,7 @@ def draw(state: State) -> Scene:
     scope = f"matching {join_names(state.of)}" if state.of else "in total"
     total = boxes.text("total/", f"{state.count().format('event')} {scope}", "t12 ink3 num", "end")
     headings, head = draw_headings(state, lanes, TOP)
-    head = max(head, place(pen, total, x, head - 12.7, cols.end - x) - 4.3)
+    head = max(head, boxes.put(pen, total, x, head - 12.7, cols.end - x) - 4.3)
     top = head + 24
     texts = _wrap_entries(shown, "t13" if state.width >= MIN_WIDE else "t12", cols.end - x - 20)
     rows, gaps, y = _layout_rows(shown, texts, top, bool(count_older(state).n))

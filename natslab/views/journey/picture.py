@@ -11,7 +11,6 @@ from natslab.drawing.scene import NARROW, WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import px, translate_path
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import blank_scene
-from natslab.views._placing import place
 from natslab.views._rows import draw_omission
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of
@@ -62,7 +61,7 @@ def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float, *, beside: bool) 
     if beside:
         pen.label("suspects/head", 24, y + 21, "possible cause", "t12 ink3")
     names = {x: boxes.text(f"suspects/head/{server}", server, "t12 ink3") for server, x in plan.x.items()}
-    y = max(place(pen, name, x - 6, y + 8, plan.pitch - 20) for x, name in names.items()) + 23
+    y = max(boxes.put(pen, name, x - 6, y + 8, plan.pitch - 20) for x, name in names.items()) + 23
     for suspect, (question, source) in SUSPECTS.items():
         pen.label(f"suspect/{suspect}", 24, y - 2, question, "t13 w6")
         if beside:
@@ -103,7 +102,7 @@ def _draw_finding_text(pen: Pen, finding: Finding, width: float) -> tuple[float,
     classes = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[finding.verdict]
     evidence = boxes.text(f"{pen.key}/evidence", finding.evidence, "t12 mono ink2")
     texts = boxes.stack(boxes.text(f"{pen.key}/words", finding.words, classes), evidence, gap=-1)
-    bottom = place(pen, texts, 20, -15 if finding.evidence else -9, width)
+    bottom = boxes.put(pen, texts, 20, -15 if finding.evidence else -9, width)
     return 20 + texts(width).width, bottom
 
 
@@ -117,7 +116,7 @@ def _draw_loss_card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
         boxes.text("loss/advice", loss.advice, "t12 ink2"),
     )
     box = boxes.panel("loss/box", content, "edge line base-raised", padding=(18, 12))
-    height = place(card, box, 24, 0, plan.right - 24)
+    height = boxes.put(card, box, 24, 0, plan.right - 24)
     card.path("tip", translate_path("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
     pen.add(card.group(sanitize_text(loss.evidence), y=top + 8))
     return top + height + 14

@@ -11,7 +11,6 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import MARGIN, NARROW, WIDTH
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import sanitize_text, short_name, text_width
-from natslab.views._placing import place
 from natslab.views.journey.case import Case, Column, Listener
 from natslab.views.journey.state import State
 
@@ -61,7 +60,7 @@ def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> flo
     is_beside = plan.width == WIDTH and names(plan.width).width <= 118
     start: tuple[float, float] = first, top + 10
     if not is_beside:
-        top = place(publisher, names, first + 16, top, plan.right - first - 16) + 6
+        top = boxes.put(publisher, names, first + 16, top, plan.right - first - 16) + 6
     hulls = []
     for cluster, group in groupby(plan.columns, lambda c: state.clusters.get(c.server, "")):
         if cluster and (xs := [plan.x[c.server] for c in group])[1:]:
@@ -71,10 +70,10 @@ def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> flo
     y = top + 27 + max((name(span + 24).height for _, span, name in hulls), default=0) + LANE * len(over)
     for x, span, name in hulls:
         pen.rect(f"hull/{x}", x - 42, top, span + 84, y + 32 - top, "edge hair base-floor", 12)
-        place(pen, name, x + 12, top + 3, span + 24)
+        boxes.put(pen, name, x + 12, top + 3, span + 24)
     if is_beside:
         start = 150.0, y
-        place(publisher, names, MARGIN, y - 18, 118)
+        boxes.put(publisher, names, MARGIN, y - 18, 118)
     publisher.path("way", points_path([start, (first, y)]), "way edge flight", 3)
     publisher.add(glyphs.port(f"{publisher.key}/port", *start))
     pen.add(publisher.group(sanitize_text(f"{case.publisher} published to {case.subject}.")))
@@ -155,7 +154,7 @@ def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float
     width, marks = plan.pitch - (24 if column is plan.columns[-1] else 10), len(pen.marks)
     if not _fits_disc(column):
         name = boxes.text(f"srv/{column.server}/caption", column.server, "t12 w6")
-        y = place(pen, name, x + 10, top + 35, width - 10) + 20
+        y = boxes.put(pen, name, x + 10, top + 35, width - 10) + 20
     for i, entry in enumerate(rows[: len(rows) - len(hidden)]):
         row = Pen(f"{key}/{i}")
         got, passed = entry.fate in ("delivered", "stored"), entry.fate == "passed"
@@ -172,12 +171,14 @@ def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float
             name = boxes.text(f"{row.key}/name", entry.name, "t13 ink2" if passed else "t13 w6")
             texts = boxes.stack(name, boxes.text(f"{row.key}/words", entry.words, "t12 ink2"), gap=-3)
             if name(width - 52).height > 40:  # more than two lines beside the port, so it goes below
-                y = place(row, texts, x + 12, y + 9, width - 12) + 19
+                y = boxes.put(row, texts, x + 12, y + 9, width - 12) + 19
             else:
-                y = place(row, texts, x + 52, y - 14, width - 52) + 19
+                y = boxes.put(row, texts, x + 52, y - 14, width - 52) + 19
         else:
             y = (
-                place(row, boxes.text(f"{row.key}/words", entry.words, "t12 w6"), x + 38, y - 9, width - 38)
+                boxes.put(
+                    row, boxes.text(f"{row.key}/words", entry.words, "t12 w6"), x + 38, y - 9, width - 38
+                )
                 + 26
             )
         # The thick lines of the first rows are drawn last.

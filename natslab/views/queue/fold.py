@@ -23,7 +23,6 @@ from natslab.views.queue.groups import (
     join_group,
     separate_groups,
 )
-from natslab.views.queue.history import record_arrivals
 from natslab.views.queue.members import (
     ensure_lane,
     evict_lane,
@@ -38,8 +37,7 @@ from natslab.views.queue.members import (
     take_back,
 )
 from natslab.views.queue.messages import forget_ended_streams, recall_delivered, remember
-from natslab.views.queue.outcomes import ENDING_KINDS, record_ending
-from natslab.views.queue.rounds import PAUSE, begin_round
+from natslab.views.queue.rounds import PAUSE, begin_round, record_arrivals
 from natslab.views.queue.state import (
     MAX_CLIENTS,
     MAX_PLACES,
@@ -67,9 +65,6 @@ def fold(state: State, event: Event) -> None:
     if state.is_attached:
         state.traffic.fold(event)
         return
-    for entry in state.ledger.entries:
-        if entry.kind in ENDING_KINDS:
-            record_ending(state, entry)
     if state.consumers.is_affected(state, event):
         state.unobserved.fold(event)
         receipts = list(state.consumers.fold(state, event))
@@ -118,7 +113,7 @@ def _on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         return
     lane.count += count
     group.total += count
-    record_arrivals(group, lane, count, event.t, event.since if type(event) is Many else None)
+    record_arrivals(group, count, event.t)
     state.change.record("shared", lane.label, event.t)
     if type(event) is not Deliver:
         lane.bulk += count
@@ -460,7 +455,7 @@ def _record_delivery(
             group.lanes[name].mean += p
             group.lanes[name].var += p * (1 - p)
     group.last = max(group.last, t)
-    record_arrivals(group, lane, 1, t)
+    record_arrivals(group, 1, t)
     if lane.is_external:
         lane.traced_count += 1
         recount_external(group, lane)
@@ -514,7 +509,7 @@ def _on_many(state: State, event: Many) -> None:
             if not target.had_external_member and not target.spans_leafnodes:
                 _add_expected(state, target, lane, replace(event, count=new))
             lane.batch_at = event.t
-            record_arrivals(target, lane, new, event.t, event.since)
+            record_arrivals(target, new, event.t)
             lane.count += event.count
             lane.bulk += event.count
             target.total += event.count
@@ -576,7 +571,7 @@ def _on_connz(state: State, event: Snap) -> None:
                     before = lane.count
                     recount_external(group, lane)
                     if group is not None and lane.count > before:
-                        record_arrivals(group, lane, lane.count - before, event.t)
+                        record_arrivals(group, lane.count - before, event.t)
                         state.change.record("shared", lane.label, event.t)
 
 

@@ -183,11 +183,8 @@ def _split_off(state: State, group: Group, lanes: list[Lane]) -> None:
     other.lanes = {lane.label: group.lanes.pop(lane.label) for lane in lanes}
     other.issued = other.total = sum(lane.count for lane in lanes)
     other.bulk = sum(lane.bulk for lane in lanes)
-    other.had_external_member, other.spans_leafnodes, other.last = (
-        group.had_external_member,
-        group.spans_leafnodes,
-        group.last,
-    )
+    other.had_external_member, other.spans_leafnodes = group.had_external_member, group.spans_leafnodes
+    other.last = group.last
     for message in state.messages.values():
         due = message.due.get(group.name)
         if due is not None and other.lanes.keys() & {due.to, *due.candidates}:

@@ -14,8 +14,16 @@ from natslab.drawing.shapes import px
 from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import Status
-from natslab.views.queue.outcomes import COLOURS, IN_FLIGHT, LOST, RECEIVED, Outcomes
-from natslab.views.queue.plan import Panel, Row, find_slow
+from natslab.views.queue.outcomes import (
+    COLOURS,
+    IN_FLIGHT,
+    LOST,
+    RECEIVED,
+    Outcomes,
+    find_slow,
+    measure_paces,
+)
+from natslab.views.queue.plan import Panel, Row
 from natslab.views.queue.rounds import count_round
 from natslab.views.queue.state import Brick, Group, Lane, State, gets_all, was_killed
 from natslab.views.queue.summary import departure_verb, format_losses, format_spread, server_of
@@ -33,7 +41,7 @@ class Lanes:
     def __init__(self, state: State, panels: list[Panel], width: float, is_busy: bool) -> None:
         self.state, rows = state, [row for panel in panels for row in panel.rows]
         self.outcomes = {name: Outcomes(state, group) for name, group in state.groups.items()}
-        self.slow = {id(lane) for group in state.groups.values() for lane in find_slow(group)}
+        self.slow = {id(lane) for group in state.groups.values() for lane in find_slow(state, group)}
         self.totals = self.count([row for panel in panels if panel.groups for row in panel.rows])
         self.round = count_round(state)
         members = [row for panel in panels if panel.groups for row in panel.rows if not row.is_rest]
@@ -45,15 +53,13 @@ class Lanes:
         track = width - (self.name_width + self.count_width + 24 if self.name_width else 0)
         self.dots_per_line = max(2, int((track + 7) // parts.DOT_PITCH))
         fits = self.largest <= self.dots_per_line * (2 if len(members) <= 4 else 1)
-        self.has_dots = (
-            fits and not is_busy and all(r.lane and len(r.lane.bricks) == r.count for r in members)
-        )
+        is_listed = all(row.lane and len(row.lane.bricks) == row.count for row in members)
+        self.has_dots = fits and is_listed and not is_busy
         self.copies: dict[str, list[str]] = {}  # message -> the keys of its dots
         for group, lane in (pair for row in rows for pair in row.lanes if self.has_dots):
             for brick in lane.bricks:
-                self.copies.setdefault(brick.id.partition("#")[0], []).append(
-                    f"msg/{name_copy(group, lane, brick)}"
-                )
+                copies = self.copies.setdefault(brick.id.partition("#")[0], [])
+                copies.append(f"msg/{name_copy(group, lane, brick)}")
 
     def count(self, rows: list[Row]) -> Counter[str]:
         """Return the numbers of these rows' messages by outcome."""
@@ -115,19 +121,15 @@ class Lanes:
                 yield parts.chip(f"{key}/{word}", word if lane else f"{count} {word}", f"fill {colour}", font)
         remarks = []
         if lane is None:
-            noun = (
-                "member"
-                if row.key.startswith("hull/")
-                else "consumer"
-                if group and group.consumer
-                else "group"
-            )
+            kind = "consumer" if group and group.consumer else "group"
+            noun = "member" if key.startswith("hull/") else kind
             size = pluralize(len(row.parts), noun) * (not row.is_rest)
             remarks += [size, format_spread(row.parts)] if row.parts[1:] else []
         else:
             place = server_of(self.state, lane)
             remarks.append(place and f"on {place}")
-            remarks += [f"mean ack time {format_ack_time(lane)}"] if self.slow and lane.timed_acks else []
+            if self.slow and group and (pace := measure_paces(self.state, group).get(lane.label)):
+                remarks.append(f"acks after {format_wait(round(pace.wait * 1e9))}")
             is_core = group is not None and not group.consumer
             if lane.gone:
                 after = f"after message {format_int(lane.left_after)}" * is_core
@@ -228,18 +230,12 @@ def _trace_beads(x: float, y: float, pitch: float, count: int) -> str:
     return "".join(f"M{left} {base}{arc}{right} {base}{arc}{left} {base}Z" for left, right in ends)
 
 
-def format_ack_time(lane: Lane) -> str:
-    """Return a worker's mean time from a delivery to its ack, such as "251 ms"."""
-    return format_wait(round(lane.ack_time * 1e9))
-
-
 def describe_brick(state: State, lane: Lane, brick: Brick, outcome: str) -> str:
     """Return the tooltip sentence that says what happened to one copy of a message."""
     start, receiver = f"Message {brick.n}" if brick.n else "A message", short_name(lane.label)
     if message := state.messages.get(brick.id):
-        start += f", {short_name(message.subject)}" + f" from {short_name(message.client)}" * bool(
-            message.client
-        )
+        sender = f" from {short_name(message.client)}" if message.client else ""
+        start += f", {short_name(message.subject)}{sender}"
     if outcome == LOST:
         return f"{start}: lost, because it was sent to {receiver} but never read."
     if outcome == IN_FLIGHT:

@@ -6,7 +6,7 @@ from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import join_note, short_name
 from natslab.views._contract import describe_outage
 from natslab.views.queue.consumers import count_unattributed, may_have_redelivered
-from natslab.views.queue.plan import find_slow
+from natslab.views.queue.outcomes import find_slow
 from natslab.views.queue.rounds import count_round, describe_origin
 from natslab.views.queue.state import Group, State, was_killed
 from natslab.views.queue.steps import describe_step
@@ -23,7 +23,8 @@ def narrate(state: State) -> tuple[str, str]:
         return f"There is no queue group{f' for {short_name(state.of[0])}' if state.of else ''} yet.", note
     total = sum(group.total for group in groups)
     if lost := sum(group.losses for group in groups):
-        sentence = f"{format_int(lost)} of {pluralize(total, 'message')} got lost."
+        amount = pluralize(total, "delivery", "deliveries") if groups[1:] else pluralize(total, "message")
+        sentence = f"{format_int(lost)} of {amount} got lost."
     elif len(groups) == 1:
         sentence = _describe_sharing(state, groups[0]) or describe(state)[0]
     elif groups[2:] and not state.evicted_groups and all(_is_observed(state, group) for group in groups):
@@ -47,15 +48,14 @@ def _describe_sharing(state: State, group: Group) -> str:
     """Return a sentence on how many members shared a group's messages; "" unless several could have."""
     lanes, messages = notable_lanes(group), pluralize(group.total, "message")
     if (
-        len(lanes) < 2
-        or group.total < 2
+        min(len(lanes), group.total) < 2
         or group.evicted
         or (group.consumer and not _is_observed(state, group))
     ):
         return ""
     if group.consumer:
         amount = f"{format_int(group.total)} deliveries" if may_have_redelivered(state, group) else messages
-        troubles = {("is slow", "are slow"): len(find_slow(group))}
+        troubles = {("is slow", "are slow"): len(find_slow(state, group))}
         troubles["was killed", "were killed"] = sum(was_killed(state, lane) for lane in lanes)
         trouble = join_names(f"{spell_number(n)} {verbs[n > 1]}" for verbs, n in troubles.items() if n)
         return f"{len(lanes)} workers shared {amount}." + f" {trouble.capitalize()}." * bool(trouble)

@@ -3,26 +3,24 @@
 from __future__ import annotations
 
 from collections import Counter
+from statistics import median
+from typing import NamedTuple
 
+from natslab.tape.ledger.cache import per_render
 from natslab.tape.ledger.outcomes import count_outcomes
-from natslab.tape.ledger.records import Consumer, Entry
+from natslab.tape.ledger.records import Consumer
 from natslab.views import _consumer_rows as consumer_rows
-from natslab.views._consumer_rows import find_status
+from natslab.views._consumer_rows import Status, find_status
 from natslab.views.queue.state import Brick, Group, Lane, State
 
-RECEIVED, IN_FLIGHT, LOST, REDELIVERED, UNKNOWN = (
-    "received",
-    "in flight",
-    "lost",
-    "redelivered",
-    "outcome unknown",
-)
+RECEIVED, IN_FLIGHT, LOST = "received", "in flight", "lost"
+REDELIVERED, UNKNOWN = "redelivered", "outcome unknown"
 #: The colour of each outcome, in the order in which a bar shows them.
 COLOURS = {RECEIVED: "flight", "acked": "done", **consumer_rows.COLOURS, REDELIVERED: "retry"}
 COLOURS |= {UNKNOWN: "stored", IN_FLIGHT: "flight later", LOST: "dead"}
 CORE_OUTCOMES = {"here": RECEIVED, "way": IN_FLIGHT, "lost": LOST}
-_ENDINGS = {"acked": "acked", "terminated": "terminated", "exhausted": "reached max_deliver"}
-ENDING_KINDS = frozenset(("ack", "covered", "term", "exhausted", "redelivered"))  # of the ledger's entries
+MIN_ACKS = 3  # that a worker needs before it is compared with the others
+SLOW_FACTOR, MIN_SLOW = 3, 0.02  # how many times longer than the others a slow worker takes; in seconds
 
 
 def find_record(state: State, group: Group) -> Consumer | None:
@@ -31,68 +29,84 @@ def find_record(state: State, group: Group) -> Consumer | None:
     return state.ledger.consumers.get(group.consumer) if consumer and consumer.life == group.life else None
 
 
-def record_ending(state: State, entry: Entry) -> None:
-    """Count the delivery that a ledger's entry ends for its member, because the ledger soon forgets it."""
-    group = state.groups.get(state.consumer_groups.get(f"{entry.stream}/{entry.consumer}", ""))
-    record = find_record(state, group) if group else None
-    if group is None or record is None or (cell := record.cells.get(entry.seq)) is None:
-        return
-    if entry.kind == "redelivered":
-        attempt, outcome = cell.find(cell.attempt - 1), REDELIVERED
-    else:
-        attempt, outcome = cell.last, "" if cell.guessed else _ENDINGS.get(cell.state, "")
-    if not outcome or attempt is None or (lane := group.lanes.get(attempt.client)) is None:
-        return
-    brick = next((b for b in reversed(lane.bricks) if b.n == entry.seq and b.attempt == attempt.n), None)
-    if brick is not None:
-        if brick.outcome:
-            lane.outcomes[brick.outcome] -= 1
-        brick.outcome = outcome
-    lane.outcomes[outcome] = lane.outcomes.get(outcome, 0) + 1
-    if entry.kind == "ack" and attempt.by == lane.client and 0 <= attempt.t <= attempt.ended:
-        lane.timed_acks += 1
-        lane.ack_seconds += attempt.ended - attempt.t
-
-
 class Outcomes:
     """The outcomes of one group's deliveries. `counts` has their numbers for each member's label."""
 
     def __init__(self, state: State, group: Group) -> None:
-        self.is_core, self.rest = not group.consumer, UNKNOWN if group.consumer else RECEIVED
-        self.open: dict[tuple[str, int, int], consumer_rows.Status] = {}  # by client, sequence and attempt
-        self.counts = {label: _count_endings(lane) for label, lane in group.lanes.items()}
-        if record := find_record(state, group):
-            self._read_ledger(state, group, record)
-        for label, counts in self.counts.items():
-            counts[self.rest] += max(0, group.lanes[label].count - counts.total())
+        self.state, self.is_core, self.record = state, not group.consumer, find_record(state, group)
+        self.counts = {label: Counter({LOST: lane.lost}) for label, lane in group.lanes.items()}
+        self.rest, doubts = RECEIVED, 0  # the outcome of the other deliveries, except so many of them
+        if self.record and self.record.ack == "none":
+            self.rest, self.record = "delivered", None
+        elif group.consumer:
+            self.rest, doubts = "acked", self._read_ledger(group, self.record) if self.record else group.total
+        for label, lane in group.lanes.items():
+            counts = self.counts[label]
+            counts[IN_FLIGHT] = sum(b.state == "way" for b in lane.bricks) + lane.unlisted * (not lane.gone)
+            others = max(0, lane.count - counts.total())
+            counts.update({UNKNOWN: min(others, doubts), self.rest: max(0, others - doubts)})
 
-    def _read_ledger(self, state: State, group: Group, record: Consumer) -> None:
-        """Count the deliveries that have not been seen to end, and decide what the uncounted ones are."""
-        if record.ack == "none":
-            self.rest = "delivered"
-            return
+    def _read_ledger(self, group: Group, record: Consumer) -> int:
+        """Count the deliveries that the ledger lists, and return how many of the others may lack an ack."""
+        clients = Counter(lane.client for lane in group.lanes.values())
+        totals = count_outcomes(self.state.ledger, record)
+        doubts = totals.deliveries - totals.acked
         for cell in record.cells.values():
-            last = cell.last if cell.waits or cell.guessed or cell.state == "removed" else None
-            is_counted = cell.acked_attempt and last and last.end == "acked"  # despite an outdated report
-            if last is not None and not is_counted and (lane := group.lanes.get(last.client)):
-                status = find_status(state, record, cell.seq, bool(lane.gone))
-                self.open[lane.client, cell.seq, cell.attempt] = status
-                self.counts[lane.label][status.words] += 1
-        totals = count_outcomes(state.ledger, record)
-        unacked = sum(
-            n for each in self.counts.values() for word, n in each.items() if COLOURS[word] != "done"
-        )
-        if totals.is_exact and not record.resumes and totals.deliveries - totals.acked == unacked:
-            self.rest = "acked"  # every delivery that ended otherwise is accounted for
+            for attempt in cell.attempts:
+                lane = group.lanes.get(attempt.client) if clients[attempt.client] == 1 else None
+                if lane is not None and (status := self._find_listed(lane, cell.seq, attempt.n, attempt.t)):
+                    self.counts[lane.label][status.words] += 1
+                    doubts -= status.words != "acked"
+        # The totals begin again with a reset, and count a delivery to several subscribers once.
+        return group.total if record.resumes or group.fanned_out else max(0, doubts)
 
-    def find(self, lane: Lane, brick: Brick) -> consumer_rows.Status:
+    def _find_listed(self, lane: Lane, seq: int, n: int, t: float) -> Status | None:
+        """Return the outcome of a message's `n`th delivery, at tape time `t`; None if the ledger lacks it."""
+        cell = self.record.cells.get(seq) if self.record else None
+        attempt = cell.find(n) if cell else None
+        if not (self.record and cell and attempt) or attempt.client != lane.client or attempt.t > t:
+            return None
+        if n < cell.attempt:
+            return Status(REDELIVERED)
+        return find_status(self.state, self.record, seq, bool(lane.gone))
+
+    def find(self, lane: Lane, brick: Brick) -> Status:
         """Return the outcome of one delivery, with the wait that is running for it."""
-        outcome = CORE_OUTCOMES[brick.state] if self.is_core else brick.outcome
-        status = None if outcome else self.open.get((lane.client, brick.n, brick.attempt))
-        return status or consumer_rows.Status(outcome or self.rest)
+        if self.is_core:
+            return Status(CORE_OUTCOMES[brick.state])
+        status = self._find_listed(lane, brick.n, brick.attempt, brick.sent)
+        return status or Status(UNKNOWN if self.counts[lane.label][UNKNOWN] else self.rest)
 
 
-def _count_endings(lane: Lane) -> Counter[str]:
-    """Return the numbers of a lane's messages by outcome, as far as the lane itself records them."""
-    in_flight = sum(brick.state == "way" for brick in lane.bricks) + lane.unlisted * (not lane.gone)
-    return Counter({**lane.outcomes, IN_FLIGHT: in_flight, LOST: lane.lost})
+class Pace(NamedTuple):
+    """A worker's recent acks: their number, and the median seconds to each."""
+
+    acks: int
+    wait: float  # from the delivery
+    work: float  # from the previous ack, if the message waited for that in a batch
+
+
+@per_render
+def measure_paces(state: State, group: Group) -> dict[str, Pace]:
+    """Return the pace of each worker that the ledger saw ack its own deliveries, by its label."""
+    record, spans = find_record(state, group), dict[str, list[tuple[float, float]]]()
+    for cell in record.cells.values() if record else ():
+        last = cell.last if cell.label == "acked" else None
+        if last and last.by == last.client and last.by in group.lanes and 0 <= last.t <= last.ended:
+            spans.setdefault(last.by, []).append((last.ended, last.t))
+    paces = {}
+    for label, times in spans.items():
+        times.sort()
+        works = (end - max(start, times[i - 1][0] if i else 0) for i, (end, start) in enumerate(times))
+        paces[label] = Pace(len(times), median(end - start for end, start in times), median(works))
+    return paces
+
+
+def find_slow(state: State, group: Group) -> list[Lane]:
+    """Return the workers that usually take several times as long to ack a message as most of the others."""
+    paces = {label: pace for label, pace in measure_paces(state, group).items() if pace.acks >= MIN_ACKS}
+    if len(paces) < 2:
+        return []
+    _, wait, work = (SLOW_FACTOR * median(sorted(each)[:-1]) for each in zip(*paces.values(), strict=True))
+    work = max(MIN_SLOW, work)
+    return [group.lanes[label] for label, pace in paces.items() if pace.wait > wait and pace.work > work]

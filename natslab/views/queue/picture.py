@@ -12,18 +12,19 @@ from natslab.drawing.layout import Point, simplify_polyline
 from natslab.drawing.scene import MARGIN, RECENTLY, Action, Flight, Legend, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name
+from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.subject import matches
 from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
 from natslab.views._counts import Count
 from natslab.views._families import group_by_family, widen_pattern
 from natslab.views.queue.counters import build_chart
-from natslab.views.queue.history import list_rates
 from natslab.views.queue.lanes import EARLIER, Lanes, describe_brick, name_copy
 from natslab.views.queue.narration import narrate
 from natslab.views.queue.outcomes import COLOURS, CORE_OUTCOMES, RECEIVED
 from natslab.views.queue.plan import Panel, Row, list_branches, list_sources
-from natslab.views.queue.sections import draw_history, draw_shares
+from natslab.views.queue.rounds import list_rates
+from natslab.views.queue.sections import draw_paces, draw_shares
 from natslab.views.queue.state import MAX_CLIENTS, State, group_patterns
 from natslab.views.queue.summary import describe_fairness, split_groups
 
@@ -36,6 +37,7 @@ GUTTER, INDENT = 26.0, 29.0  # room for the lines: to the left of several panels
 _TRUNK, _DOT = 13.0, 7.0  # a line's distance from the left edge of its card, and a travelling dot's radius
 
 
+@with_render_scope
 def draw(state: State) -> Scene:
     """Return the scene of all groups; for an attached NATS, a bar chart of the servers' counters."""
     if state.is_attached:
@@ -58,7 +60,7 @@ def draw(state: State) -> Scene:
     )
     sections = [
         draw_section(state, panel.group, [row.lane for row in panel.rows if row.lane], lanes.name_width)
-        for draw_section in (draw_shares, draw_history)
+        for draw_section in (draw_shares, draw_paces)
         for panel in panels
         if state.detail and panel.group
     ]
@@ -94,12 +96,9 @@ def _draw_sources(state: State, names: list[str]) -> Element:
             size = Count(len(members), len(state.publishers) < MAX_CLIENTS).format("client")
             heading = parts.title(key, name, remark=size if members[1:] and "*" in name else "")
             subject = functools.reduce(widen_pattern, dict.fromkeys(subjects))
-            heading = boxes.wrap(
-                heading, boxes.text(f"{key}/subject", subject, parts.SUBJECT), gap=10, line_gap=0
-            )
-            content = boxes.spread(
-                heading, boxes.text(f"{key}/count", f"{format_int(count)} sent", parts.COUNT)
-            )
+            pattern = boxes.text(f"{key}/subject", subject, parts.SUBJECT)
+            sent = boxes.text(f"{key}/count", f"{format_int(count)} sent", parts.COUNT)
+            content = boxes.spread(boxes.wrap(heading, pattern, gap=10, line_gap=0), sent)
             title = f"{short_name(name)} published {pluralize(count, 'message')}"
             title += f", most recently to {short_name(subjects[-1])}." if not members[1:] else "."
         lines.append(boxes.group(key, content, title=title, state={"messages": count}))
@@ -112,15 +111,13 @@ def _draw_panel(state: State, lanes: Lanes, panel: Panel) -> Element:
     details = {"messages": total, "lost": sum(each.losses for each in panel.groups)}
     if group is not None:
         kind, patterns = "consumer" if group.consumer else "queue group", sorted(group_patterns(group))
-        is_news = not group.consumer and {s for p in state.publishers.values() for s in p.subjects} != {
-            *patterns
-        }
+        published = {subject for publisher in state.publishers.values() for subject in publisher.subjects}
+        is_news = not group.consumer and published != {*patterns}
         subjects = ", ".join(patterns) * (is_news and len(patterns) <= MAX_PATTERNS)
         subject = boxes.text(f"{key}/subject", subjects, f"{parts.SUBJECT} ink2")
         heading = boxes.wrap(parts.title(key, group.name, kind), subject, gap=10, line_gap=0)
-        title = (
-            f"{short_name(group.name)}: {describe_fairness(state, group) or 'one member gets each message'}."
-        )
+        fairness = describe_fairness(state, group) or "one member gets each message"
+        title = f"{short_name(group.name)}: {fairness}."
     else:
         kinds = {"consumer" if each.consumer else "queue group" for each in panel.groups}
         name = pluralize(len(panel.groups), kinds.pop() if len(kinds) == 1 else "group")

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from statistics import median
 
 from natslab._util.text import format_int, natural_key, pluralize
 from natslab.views._families import group_by_family
+from natslab.views.queue.outcomes import find_slow
 from natslab.views.queue.state import Group, Lane, State, plain_lanes, publishes_to, was_killed
 
 MAX_PANELS = 4  # with more groups, each is only a row
 MAX_ROWS, MAX_PLAIN = 14, 5  # of a panel, and of the plain subscribers; the last one may stand for the rest
 MAX_COMPARED = 8  # publishers whose subjects are compared with those of each group
-SLOW_FACTOR, MIN_SLOW = 3, 0.02  # how many times longer than the others a slow worker takes; in seconds
 
 
 @dataclass
@@ -46,17 +45,6 @@ class Panel:
         return self.groups[0] if self.key.startswith("hull/") else None
 
 
-def find_slow(group: Group) -> list[Lane]:
-    """Return the workers that take several times as long to ack a message as most of the others."""
-    timed = [lane for lane in group.lanes.values() if lane.timed_acks > 1]
-    usual = median(sorted(lane.ack_time for lane in timed)[:-1]) if timed[1:] else None
-    return (
-        []
-        if usual is None
-        else [each for each in timed if each.ack_time > max(MIN_SLOW, SLOW_FACTOR * usual)]
-    )
-
-
 def _merge(key: str, name: str, rows: list[Row], *, is_rest: bool = False) -> Row:
     lanes = [lane for row in rows for lane in row.lanes]
     return Row(key, name, lanes, sum(row.count for row in rows), rows, is_rest)
@@ -67,14 +55,13 @@ def _limit(state: State, rows: list[Row], limit: int, key: str, noun: str) -> li
     if len(rows) <= limit:
         return rows
     groups = {group.name: group for row in rows for group, _ in row.lanes if group}
-    slow = {id(lane) for group in groups.values() for lane in find_slow(group)}
+    slow = {id(lane) for group in groups.values() for lane in find_slow(state, group)}
     by_count = sorted(rows, key=lambda row: -row.count)
     places = {row.key: min(i, len(rows) - 1 - i) for i, row in enumerate(by_count)}
 
     def rank(row: Row) -> tuple[bool, int]:
-        return not any(la.lost or was_killed(state, la) or id(la) in slow for _, la in row.lanes), places[
-            row.key
-        ]
+        has_trouble = any(lane.lost or was_killed(state, lane) or id(lane) in slow for _, lane in row.lanes)
+        return not has_trouble, places[row.key]
 
     ranked = sorted(by_count, key=rank)
     kept = {row.key for row in ranked[: max(4, limit // 2 + 1)]}
@@ -85,10 +72,9 @@ def _limit(state: State, rows: list[Row], limit: int, key: str, noun: str) -> li
 
 def _list_members(group: Group) -> list[Row]:
     rows = [Row(f"lane/{group.name}/{k}", k, [(group, la)], la.count) for k, la in group.lanes.items()]
-    earlier = f"{format_int(group.evicted)} earlier"
-    return rows + [Row(f"earlier/{group.name}", earlier, [], group.evicted_count, [], True)] * bool(
-        group.evicted
-    )
+    name = f"{format_int(group.evicted)} earlier"
+    earlier = Row(f"earlier/{group.name}", name, [], group.evicted_count, is_rest=True)
+    return [*rows, earlier] if group.evicted else rows
 
 
 def list_panels(state: State) -> list[Panel]:
@@ -104,13 +90,11 @@ def list_panels(state: State) -> list[Panel]:
         is_mixed = len(streams) > MAX_PANELS
         for stream in ["*"] if is_mixed else streams:
             groups = {name: g for name, g in state.groups.items() if is_mixed or g.stream == stream}
-            panels.append(
-                Panel(f"groups/{stream}", list(groups.values()), _list_groups(state, groups, stream))
-            )
+            rows = _list_groups(state, groups, stream)
+            panels.append(Panel(f"groups/{stream}", list(groups.values()), rows))
     plain = [Row(f"plain/{k}", k, [(None, lane)], lane.count) for k, lane in plain_lanes(state).items()]
-    return panels + [Panel("copies", [], _limit(state, plain, MAX_PLAIN, "more/", "subscriber"))] * bool(
-        plain
-    )
+    copies = Panel("copies", [], _limit(state, plain, MAX_PLAIN, "more/", "subscriber"))
+    return [*panels, copies] if plain else panels
 
 
 def _list_groups(state: State, groups: dict[str, Group], stream: str) -> list[Row]:

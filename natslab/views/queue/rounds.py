@@ -1,4 +1,4 @@
-"""The latest round of messages, whose shares the totals would hide after an earlier experiment."""
+"""Recent messages: their rate, and the latest round, whose shares an earlier experiment would hide."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from natslab.drawing.text import first_short, short_name
 from natslab.views.queue.state import Group, State, iter_lanes
 
 PAUSE = 1.0  # seconds without a delivery that end a round
+RECENT_SECONDS = 30  # for which the arrivals are kept
+BUSY_RATE, BUSY_SECONDS = 5, 3  # above this many messages in each of so many seconds, single ones are a blur
 
 
 def begin_round(state: State) -> None:
@@ -38,3 +40,19 @@ def describe_origin(state: State, group: Group) -> str:
     lead = f"From {short_name(names[0])} on {short_name(place)}"
     targets = join_names(f"{', '.join(labels)} on {short_name(at)}" for at, labels in members.items())
     return first_short(f"{lead}, for {targets}.", f"{lead}.")
+
+
+def record_arrivals(group: Group, count: int, t: float) -> None:
+    """Count messages that a group got at tape time `t`."""
+    group.recent[int(t)] = group.recent.get(int(t), 0) + count
+    if len(group.recent) > RECENT_SECONDS:
+        del group.recent[next(iter(group.recent))]
+
+
+def list_rates(state: State, groups: list[Group]) -> list[tuple[float, float]]:
+    """Return the groups' messages in each recent second, as (second, count); [] unless they are busy."""
+    seconds = range(max(0, int(state.now) - RECENT_SECONDS + 1), int(state.now))
+    latest = [sum(group.recent.get(second, 0) for group in groups) for second in seconds[-BUSY_SECONDS:]]
+    if len(latest) < BUSY_SECONDS or min(latest) <= BUSY_RATE:
+        return []
+    return [(second, sum(group.recent.get(second, 0) for group in groups)) for second in seconds]

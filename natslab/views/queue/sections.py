@@ -1,18 +1,13 @@
-"""What More detail adds to the queue view: the fair shares, and when each member got its messages."""
+"""What More detail adds to the queue view: the fair shares, and how long each worker takes."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-from natslab._util.text import format_elapsed
+from natslab._util.text import format_wait, pluralize
 from natslab.drawing import boxes
-from natslab.drawing.boxes import Element, Frame
-from natslab.drawing.pen import path
-from natslab.drawing.scene import Mark
-from natslab.drawing.shapes import px
+from natslab.drawing.boxes import Element
 from natslab.drawing.text import short_name
 from natslab.views import _parts as parts
-from natslab.views.queue.lanes import format_ack_time
+from natslab.views.queue.outcomes import measure_paces
 from natslab.views.queue.state import Group, Lane, State
 from natslab.views.queue.summary import describe_verdict, format_share
 
@@ -23,8 +18,8 @@ def _arrange(key: str, lane: Lane, chart: Element, aside: str, name_width: float
     name = boxes.text(f"{key}/name", lane.label, "t12 ink3" if lane.gone else "t12")
     if not name_width:
         return boxes.stack(boxes.spread(name, boxes.text(f"{key}/aside", aside, parts.COUNT)), chart, gap=1)
-    figures = [(boxes.text(f"{key}/aside", aside, parts.COUNT, "end"), _ASIDE)] * bool(aside)
-    return boxes.row((name, name_width), (chart, None), *figures)
+    figures = boxes.text(f"{key}/aside", aside, parts.COUNT, "end")
+    return boxes.row((name, name_width), (chart, None), (figures, _ASIDE))
 
 
 def draw_shares(state: State, group: Group, lanes: list[Lane], name_width: float) -> Element | None:
@@ -47,28 +42,14 @@ def draw_shares(state: State, group: Group, lanes: list[Lane], name_width: float
     return parts.section(key, name, *rows, verdict, remark="95% of random shares end in the grey band")
 
 
-def draw_history(state: State, group: Group, lanes: list[Lane], name_width: float) -> Element | None:
-    """Return a small histogram of the times at which each member got messages; None without any."""
-    if not (top := max((count for lane in lanes for count in lane.slots), default=0)):
-        return None
-    slots, has_times = max(12, *(len(lane.slots) for lane in lanes)), any(lane.timed_acks for lane in lanes)
-
-    def draw_row(lane: Lane) -> Element:
-        key = f"history/{group.name}/{lane.label}"
-
-        def draw(at: Frame) -> Iterator[Mark]:
-            pitch, base = (at.right - at.left) / slots, px(at.bottom)
-            columns = [
-                (at.left + i * pitch, at.bottom - max(3, 20 * n / top)) for i, n in enumerate(lane.slots)
-            ]
-            steps = (f"M{px(x)} {base}V{px(y)}H{px(x + pitch - 1.5)}V{base}Z" for x, y in columns)
-            yield path(f"{key}/axis", f"M{px(at.left)} {base}H{px(at.right)}", "edge line")
-            if outline := "".join(step for step, n in zip(steps, lane.slots, strict=True) if n):
-                yield path(key, outline, "fill ink3")
-
-        aside = f"mean ack time {format_ack_time(lane)}" if lane.timed_acks else "no ack seen" * has_times
-        return _arrange(key, lane, boxes.figure(20, draw), aside, name_width)
-
-    name = "Deliveries over time" + f" in {group.name}" * (len(state.groups) > 1)
-    remark = f"{format_elapsed(slots * group.slot)}, with pauses shortened"
-    return parts.section(f"times/{group.name}", name, *map(draw_row, lanes), remark=remark)
+def draw_paces(state: State, group: Group, lanes: list[Lane], name_width: float) -> Element | None:
+    """Return a bar for each worker's median time from a delivery to its ack; None if no ack was seen."""
+    paces, rows = measure_paces(state, group), []
+    longest = max((pace.wait for pace in paces.values()), default=0) or 1
+    for lane in lanes:
+        if pace := paces.get(lane.label):
+            key, time = f"pace/{group.name}/{lane.label}", format_wait(round(pace.wait * 1e9))
+            chart = parts.bar(key, pace.wait / longest, "ink3")
+            rows.append(_arrange(key, lane, chart, f"{time} ({pluralize(pace.acks, 'ack')})", name_width))
+    key, name = f"paces/{group.name}", "Time to ack" + f" in {group.name}" * (len(state.groups) > 1)
+    return parts.section(key, name, *rows, remark="the median of recent deliveries") if rows else None

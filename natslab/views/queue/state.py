@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from natslab._util.subjects import covers
+from natslab.tape.ledger.records import Ledger
 from natslab.tape.subject import matches, overlaps
 from natslab.views._accounts import client_account, reaches
 from natslab.views._change import Change
@@ -33,7 +34,6 @@ class Brick(msgspec.Struct, array_like=True):
     sent: float
     t: float  # tape seconds of its latest update
     attempt: int = 1  # a consumer's delivery count
-    outcome: str = ""  # how a consumer's delivery was seen to end, such as "acked"
 
 
 class Lane(msgspec.Struct, omit_defaults=True):
@@ -70,15 +70,6 @@ class Lane(msgspec.Struct, omit_defaults=True):
     ended: list[int] = []  # sids of its last closed subscriptions, which may still be draining
     batch_at: float = 0.0  # tape seconds of its latest batch
     before: int = 0  # its `count` when the latest round began
-    outcomes: dict[str, int] = {}  # the numbers of a consumer's deliveries that were seen to end, by outcome
-    timed_acks: int = 0
-    ack_seconds: float = 0.0  # their total time since the delivery
-    slots: list[float] = []  # its messages in each of its group's time slots
-
-    @property
-    def ack_time(self) -> float:
-        """Its mean seconds from a delivery to the ack; 0 before the first."""
-        return self.ack_seconds / max(1, self.timed_acks)
 
     @property
     def alive(self) -> bool:
@@ -101,9 +92,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     total: int = 0  # messages that a member was chosen for
     bulk: int = 0
     missed: int = 0  # messages published while it had no member
-    had_external_member: bool = (
-        False  # had an external member: counts have two sources, so fairness is not tested
-    )
+    had_external_member: bool = False  # counts then have two sources, so fairness is not tested
     last: float = 0.0  # tape seconds of the newest arrival
     #: Some members are behind leafnodes. The server that has the message prefers its own members, and the
     #: choice among the others is uneven (measured), so fairness is not tested.
@@ -122,9 +111,6 @@ class Group(msgspec.Struct, omit_defaults=True):
     has_lost_stream: bool = False  # that consumer's stream was deleted
     has_twin: bool = False  # another consumer has delivered one of its messages too
     fanned_out: bool = False  # one delivery reached several of its subscribers
-    clock: float = 0.0  # seconds since its first arrival, with long pauses shortened
-    clocked_at: float = 0.0  # the tape time of that
-    slot: float = 0.025  # seconds of that clock in each of the members' `slots`
     recent: dict[int, int] = {}  # whole tape second -> arrivals
 
     @property
@@ -273,7 +259,7 @@ def member_clusters(state: State, group: Group) -> list[str]:
 
 def start(of: tuple[str, ...] = ()) -> State:
     """Return an empty state. `of` names the queue groups or subjects to show; empty means all."""
-    return State(of=of)
+    return State(of=of, ledger=Ledger(history=MAX_MESSAGES))
 
 
 def iter_lanes(state: State) -> Iterator[tuple[Group | None, Lane]]:

@@ -90,22 +90,14 @@ def describe(state: State) -> tuple[str, str]:
         if state.unobserved:
             return f"No queue group was seen. {state.unobserved.describe()}", REMEDY
         if state.of:
-            return (
-                f"No queue group matches {join_names([short_name(name) for name in state.of])} yet.",
-                "",
-            )
+            return f"No queue group matches {join_names([short_name(name) for name in state.of])} yet.", ""
         if state.consumers.by_key:
-            return (
-                "No queue group or delivery has been observed yet.",
-                "A pull consumer appears here once it delivers to a client.",
-            )
-        return (
-            "No queue group has been observed yet.",
-            "A subscription without a queue name gets its own copy of every message.",
-        )
+            note = "A pull consumer appears here once it delivers to a client."
+            return "No queue group or delivery has been observed yet.", note
+        note = "A subscription without a queue name gets its own copy of every message."
+        return "No queue group has been observed yet.", note
     sentence = _describe_group(state, groups[0]) if len(groups) == 1 else describe_groups(state, groups)
-    note = join_note(list_notes(state, groups))
-    return sentence, note
+    return sentence, join_note(list_notes(state, groups))
 
 
 def _describe_group(state: State, group: Group) -> str:
@@ -120,9 +112,7 @@ def _describe_group(state: State, group: Group) -> str:
         if group.issued or group.had_external_member:
             return f"{name} has {pluralize(k, 'member')}; no delivery has been observed."
         return f"{name} has {pluralize(k, 'member')} and no messages yet."
-    if (
-        len(lanes) == 1 and lanes[0].is_external and lanes[0].gone
-    ):  # its last messages came after the last poll
+    if len(lanes) == 1 and lanes[0].is_external and lanes[0].gone:  # the last poll missed its last messages
         return f"{short_name(lanes[0].label)} received at least {messages} as a member of {name}."
     if len(lanes) == 1 and not (group.total == 1 and len(group.lanes) > 1):
         return (
@@ -170,11 +160,8 @@ def describe_groups(state: State, groups: list[Group], *, with_names: bool = Tru
         return f"At least {lead.lower()} have existed; the busiest of the recent ones are shown."
     if len(groups) == len(kinds):
         lead = " and ".join(f"a {kind}" for kind in kinds).capitalize()
-    named = (
-        f"{lead}, {join_names([short_name(g.name) for g in groups])}"
-        if with_names and len(groups) < 4
-        else lead
-    )
+    names = join_names([short_name(g.name) for g in groups[:3]])
+    named = f"{lead}, {names}" if with_names and len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"{'neither' if len(groups) == 2 else 'none'} has received a message yet."
@@ -188,7 +175,8 @@ def describe_groups(state: State, groups: list[Group], *, with_names: bool = Tru
     elif state.twice and sum(g.total > g.losses for g in groups) > 1:
         end = "some messages were handled more than once."
     elif split_groups(state)[1]:
-        end = "the busiest are shown."
+        total = pluralize(sum(g.total for g in groups), "message")
+        end = "the busiest are shown." if with_names else f"they received {total} in all."
     else:
         end = f"they received {join_names([format_int(g.total) for g in groups])} messages."
     return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} received messages.")
@@ -247,11 +235,8 @@ def _notes_on_losses(groups: list[Group], lanes: list[tuple[Group, Lane]]) -> It
         yield _describe_loss(*lossy[0])
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
-        names = (
-            f" on the way to {join_names([short_name(lane.label) for _, lane in lossy])}"
-            if len(lossy) < 5
-            else ""
-        )
+        receivers = join_names([short_name(lane.label) for _, lane in lossy[:4]])
+        names = f" on the way to {receivers}" if len(lossy) < 5 else ""
         yield f"{total} messages were lost{names}; core NATS does not redeliver."
 
 
@@ -307,10 +292,8 @@ def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]
 def _describe_choice(state: State, group: Group) -> str:
     """Return a sentence on how the server chooses the member that gets a message."""
     if len(member_clusters(state, group)) < 2:
-        if (
-            len({state.places.get(lane.client) for lane in group.lanes.values() if lane.alive} - {None, ""})
-            > 1
-        ):
+        places = {state.places.get(lane.client) for lane in group.lanes.values() if lane.alive}
+        if len(places - {None, ""}) > 1:
             return "Each message goes to one member, chosen at random from all servers of the cluster."
         return "Each message goes to one member, chosen at random."
     near = "on the publisher's server" if group.spans_leafnodes else "in the publisher's cluster"
@@ -325,14 +308,10 @@ def _describe_loss(group: Group, lane: Lane) -> str:
         subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
         return f"{name} was too slow: {subject[0].lower()}{subject[1:]} dropped unread."
-    start = (
-        f"{name} {departure_verb(lane)} after message {format_int(lane.left_after)}. " if lane.gone else ""
-    )
-    end = "lost; core NATS does not redeliver."
-    long = (
-        f"{start}{subject} in flight to {'it' if start else name} and "
-        f"{'was' if lane.lost == 1 else 'were'} {end}"
-    )
+    departure = f"{name} {departure_verb(lane)} after message {format_int(lane.left_after)}. "
+    start, end = departure if lane.gone else "", "lost; core NATS does not redeliver."
+    verb = "was" if lane.lost == 1 else "were"
+    long = f"{start}{subject} in flight to {'it' if start else name} and {verb} {end}"
     return long if len(long) <= NOTE else f"{start}{subject} {end}"
 
 
@@ -352,83 +331,43 @@ def table(state: State) -> Table:
     """Return the table: a row per group, member and plain subscriber; a counter table if attached."""
     if state.is_attached:
         return build_chart(state).table()
-    result = Table(
-        columns=["group", "member", "messages", "lost", "expected share", "notes"], rows=[], keys=[]
-    )
+    columns = ["group", "member", "messages", "lost", "expected share", "notes"]
+    result, marks = Table(columns=columns, rows=[], keys=[]), locate_rows(state)
 
-    marks = locate_rows(state)
-
-    def add_row(key: str, *cells: str) -> None:
-        result.rows.append(list(cells))
+    def add(key: str, names: tuple[str, str], count: int, lost: int | str, share: str, notes: str) -> None:
+        losses = lost if isinstance(lost, str) else format_int(lost) if lost else ""
+        result.rows.append([*names, format_int(count), losses, share, notes])
         result.keys.append(marks[key])
 
-    groups, other_groups = split_groups(state)
+    groups, others = split_groups(state)
     for group in groups:
         name, ever = group.name, len(notable_lanes(group)) + group.evicted
-        lost = format_int(group.losses) if group.losses else ""
         members = pluralize(len(group.alive), "member")
         members += f" now, {format_int(ever)} in all" * (ever > len(group.alive))
-        add_row(
-            f"hull/{name}", name, members, format_int(group.total), lost, "", describe_fairness(state, group)
-        )
+        add(f"hull/{name}", (name, members), group.total, group.losses, "", describe_fairness(state, group))
         shown, rest = _split_lanes(state, group)
         for lane in shown:
-            share, key = format_share(lane) if lane.var > 0 else "", f"lane/{name}/{lane.label}"
-            add_row(
-                key,
-                name,
-                lane.label,
-                format_int(lane.count),
-                format_losses(lane),
-                share,
-                _describe_member(state, lane),
-            )
+            share, notes = format_share(lane) if lane.var > 0 else "", _describe_member(state, lane)
+            key = f"lane/{name}/{lane.label}"
+            add(key, (name, lane.label), lane.count, format_losses(lane), share, notes)
         if rest:
-            hidden = sum(lane.lost for lane in rest)
-            lost = format_int(hidden) if hidden else ""
-            total = format_int(sum(lane.count for lane in rest))
-            add_row(
-                f"lane/{name}/{rest[0].label}",
-                name,
-                f"{len(rest)} more",
-                total,
-                lost,
-                "",
-                format_spread(rest),
-            )
+            total, lost = sum(lane.count for lane in rest), sum(lane.lost for lane in rest)
+            key = f"lane/{name}/{rest[0].label}"
+            add(key, (name, f"{len(rest)} more"), total, lost, "", format_spread(rest))
         if group.evicted:
-            lost = format_int(group.evicted_lost) if group.evicted_lost else ""
             earlier = f"{format_int(group.evicted)} earlier"
-            add_row(f"hull/{name}", name, earlier, format_int(group.evicted_count), lost, "", "")
-    if other_groups:
-        total, label = format_int(sum(g.total for g in other_groups)), f"{len(other_groups)} more"
-        add_row(
-            f"hull/{other_groups[0].name}",
-            label,
-            "",
-            total,
-            "",
-            "",
-            f"of {len(state.groups)} {'recent ' * bool(state.evicted_groups)}groups",
-        )
+            add(f"hull/{name}", (name, earlier), group.evicted_count, group.evicted_lost, "", "")
+    if others:
+        notes = f"of {len(state.groups)} {'recent ' * bool(state.evicted_groups)}groups"
+        add(f"hull/{others[0].name}", (f"{len(others)} more", ""), sum(g.total for g in others), 0, "", notes)
     lanes = list(plain_lanes(state).values())
     for lane in lanes[:MAX_PLAIN]:
         copies = "receives every message" if gets_all(state, lane) else "gets its own copies"
-        status = ", ".join(filter(None, ("" if lane.is_external else copies, _describe_member(state, lane))))
-        add_row(
-            f"plain/{lane.label}", "", lane.label, format_int(lane.count), format_losses(lane), "", status
-        )
-    if len(lanes) > MAX_PLAIN:
-        rest = lanes[MAX_PLAIN:]
-        add_row(
-            f"plain/{rest[0].label}",
-            "",
-            f"{len(rest)} more",
-            format_int(sum(lane.count for lane in rest)),
-            "",
-            "",
-            "copies",
-        )
+        notes = ", ".join(filter(None, ("" if lane.is_external else copies, _describe_member(state, lane))))
+        add(f"plain/{lane.label}", ("", lane.label), lane.count, format_losses(lane), "", notes)
+    if rest := lanes[MAX_PLAIN:]:
+        total = sum(lane.count for lane in rest)
+        add(f"plain/{rest[0].label}", ("", f"{len(rest)} more"), total, 0, "", "copies")
     return result
 
 
@@ -475,9 +414,6 @@ def describe_fairness(state: State, group: Group) -> str:
         parts.append(f"{format_spread(notable_lanes(group))}, χ² {group.chi2:.0f}: {verdict}")
     if group.missed:
         parts.append(f"{format_int(group.missed)} missed while the group had no members")
-    if _count_missing(state, group):
-        parts.append(
-            f"{format_int(_count_missing(state, group))} of {format_int(group.issued)} not reported by any "
-            "member"
-        )
+    if missing := _count_missing(state, group):
+        parts.append(f"{format_int(missing)} of {format_int(group.issued)} not reported by any member")
     return "; ".join(parts)

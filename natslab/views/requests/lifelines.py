@@ -6,7 +6,7 @@ from natslab._util.text import natural_key
 from natslab.drawing.pen import path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.text import short_name
-from natslab.views._placing import Head, draw_heads
+from natslab.views._heads import Head, draw_heads
 from natslab.views.requests.state import Request, State
 
 MAX_LINES = 6  # responders with a lifeline of their own

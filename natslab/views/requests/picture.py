@@ -12,7 +12,6 @@ from natslab.drawing.scene import MARGIN, RECENTLY, TOP, Action, Flight, Group, 
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import short_name
 from natslab.views._contract import blank_scene
-from natslab.views._placing import place
 from natslab.views.requests.arrows import Arrows
 from natslab.views.requests.counters import build_chart
 from natslab.views.requests.glyphs import draw_line, draw_outcome
@@ -117,7 +116,9 @@ class _Canvas:
             )
             title = f"{pluralize(n, 'older request')}{to}: {text}."
             entries.append(boxes.group(key, _add_sign(key, outcome, label), title=title, state={"count": n}))
-        return pen.marks, place(pen, boxes.wrap(*entries, gap=14), MARGIN, TOP, self.lines.width - 2 * MARGIN)
+        return pen.marks, boxes.put(
+            pen, boxes.wrap(*entries, gap=14), MARGIN, TOP, self.lines.width - 2 * MARGIN
+        )
 
     def draw_verdict(self, band: Band, y: float) -> tuple[Group, float]:
         """Return the mark that states a request's outcome, and the y at which it ends.
@@ -140,7 +141,7 @@ class _Canvas:
             padding=(0, 3),
             radius=0,
         )
-        bottom = place(pen, floor, MARGIN, y - 13, width)
+        bottom = boxes.put(pen, floor, MARGIN, y - 13, width)
         title = f"Request from {short_name(r.requester)} to {short_name(r.subject)}: {headline}"
         title += f"; {reason}." if reason else "."
         details = {

@@ -9,7 +9,7 @@ from natslab.drawing.scene import TOP, Legend, Mark, Scene
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, isolate, sanitize_text, short_name, text_width, wrap_runs
 from natslab.views._contract import blank_scene
-from natslab.views._placing import Head, draw_heads
+from natslab.views._heads import Head, draw_heads
 from natslab.views.sequence import summary
 from natslab.views.sequence.labels import MIN_PAYLOAD, format_around, format_step, is_cut
 from natslab.views.sequence.observed import keeps_headline

@@ -1,4 +1,4 @@
-"""Wrapped text for the views that compute their own coordinates, such as the names above lifelines."""
+"""The boxes with names above the lifelines of the requests and sequence views."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from natslab.drawing import boxes
-from natslab.drawing.boxes import Element, Sheet
+from natslab.drawing.boxes import Element
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import MARGIN, Mark
 from natslab.drawing.shapes import px
@@ -15,13 +15,6 @@ from natslab.drawing.text import sanitize_text, text_width
 
 _MIN_BOX, _MAX_BOX, _GAP, _PADDING = 44.0, 230.0, 6.0, 7.0
 _MIN_WRAP = 110.0  # width below which a box moves up instead of wrapping its name
-
-
-def place(pen: Pen, element: Element, x: float, y: float, width: float) -> float:
-    """Add an element of this width to a pen, with its top left corner at (x, y); return where it ends."""
-    block = element(width)
-    block.paint(Sheet(pen.marks), x, y, block.height)
-    return y + block.height
 
 
 class Head(NamedTuple):
@@ -63,7 +56,7 @@ def draw_heads(heads: Sequence[Head], width: float, top: float) -> tuple[list[Ma
         heights = [element(size).height for _, element, _, size in level]
         y += max(heights)
         for (head, element, left, size), height in zip(level, heights, strict=True):
-            ends.append((head, place(pen, element, left, y - height, size)))
+            ends.append((head, boxes.put(pen, element, left, y - height, size)))
             if levels[1:]:  # other stems pass behind it, so its own is marked
                 pen.path(f"{head.key}/foot", f"M{px(head.x)} {px(y)}V{px(y + 5)}", "edge ink2", 2.5)
         y += 8 * bool(levels[1:])
