@@ -109,3 +109,12 @@ def test_simple_level_fits_twelve_rules():
     readings = [Reading(f"r{n}", 80, "%", 2, 0, []) for n in range(12)]
     marks = simple_marks(alerts, Replay(alerts).snap(ALERTS, Evaluation(10, readings)).state)
     assert all(f"rule/{reading.name}" in marks for reading in readings)
+
+
+def test_a_fault_whose_label_has_no_room_is_explained_below_the_board():
+    words = "the disk of the second server is full and cannot be written to"
+    replay = evaluate(Replay(alerts)).add(Mark(what="fault", text=words), after=1)
+    evaluate(replay.add(Mark(what="fault", text="fixed"), after=1), 95, ["n1"], after=2)
+    marks = keyed(alerts.draw(replay.state))
+    letter, explanation = (text for text, _ in marks["fault/0/note"].runs)
+    assert letter.strip() == marks["fault/0/words"].runs[0][0] and explanation == words

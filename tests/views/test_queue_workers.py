@@ -123,3 +123,13 @@ def test_a_job_that_another_client_acked_is_not_timed(jobs):
     assert [key for key in keyed(jobs.draw()) if key.startswith("pace/") and key.count("/") == 2] == [
         "pace/c/c"
     ]
+
+
+def test_one_ack_does_not_settle_every_copy_of_a_push_consumer():
+    config = {"ack_policy": "explicit", "deliver_subject": "out"}
+    run = Replay(queue).snap("consumer", {"stream": "S", "name": "c", "config": config})
+    for client in "ab":
+        run.add(Deliver(stream="S", consumer="c", seq=1, cseq=1, client=client))
+    run.add(Ack(stream="S", consumer="c", seq=1, verb="ack", attempt=1, client="b"))
+    legend = queue.draw(run.state).legend
+    assert {entry.classes: entry.count for entry in legend} == {"fill done": 1, "fill stored": 1}

@@ -66,8 +66,8 @@ class Outcomes:
         attempt = cell.find(n) if cell else None
         if not (self.record and cell and attempt) or attempt.client != lane.client or attempt.t > t:
             return None
-        if n < cell.attempt:
-            return Status(REDELIVERED)
+        if n < cell.attempt or (cell.state == "acked" and not cell.guessed):
+            return Status(REDELIVERED if n < cell.attempt else "acked")
         return find_status(self.state, self.record, seq, bool(lane.gone))
 
     def find(self, lane: Lane, brick: Brick) -> Status:
