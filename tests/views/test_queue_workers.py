@@ -120,9 +120,8 @@ def test_a_job_that_another_client_acked_is_not_timed(jobs):
     jobs.deliver("a", 1)
     jobs.add(Ack(stream="S", consumer="c", seq=1, verb="ack", attempt=1, client="b"), 1)
     jobs.work("c", 2)
-    assert [key for key in keyed(jobs.draw()) if key.startswith("pace/") and key.count("/") == 2] == [
-        "pace/c/c"
-    ]
+    jobs.work("d", 3)
+    assert {key.split("/")[2] for key in keyed(jobs.draw()) if key.startswith("pace/")} == {"c", "d"}
 
 
 def test_one_ack_does_not_settle_every_copy_of_a_push_consumer():

@@ -51,7 +51,7 @@ def draw(state: State) -> Scene:
         pen.label(str(power), axis.x(power), TOP - 9, format_wait(10**power), f"t12 ink3{side}")
     pen.label("rate", right, TOP - 9, "msgs/s", "t12 ink3 end")
     scene.marks += pen.marks
-    top, fastest = TOP, max(run.rate for run in state.runs.values())
+    top, fastest = float(TOP), max(run.rate for run in state.runs.values())
     runs = list(state.runs.items())[0 if state.detail else -SIMPLE_RUNS :]
     brief = not state.detail and sum(bool(run.percentiles) for _, run in runs) > SIMPLE_FULL_RUNS
     for number, run in runs:

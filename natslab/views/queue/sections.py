@@ -43,7 +43,7 @@ def draw_shares(state: State, group: Group, lanes: list[Lane], name_width: float
 
 
 def draw_paces(state: State, group: Group, lanes: list[Lane], name_width: float) -> Element | None:
-    """Return a bar for each worker's median time from a delivery to its ack; None if no ack was seen."""
+    """Return a bar for each worker's median time from a delivery to its ack; None for fewer than two."""
     paces, rows = measure_paces(state, group), []
     longest = max((pace.wait for pace in paces.values()), default=0) or 1
     for lane in lanes:
@@ -52,4 +52,4 @@ def draw_paces(state: State, group: Group, lanes: list[Lane], name_width: float)
             chart = parts.bar(key, pace.wait / longest, "ink3")
             rows.append(_arrange(key, lane, chart, f"{time} ({pluralize(pace.acks, 'ack')})", name_width))
     key, name = f"paces/{group.name}", "Time to ack" + f" in {group.name}" * (len(state.groups) > 1)
-    return parts.section(key, name, *rows, remark="the median of recent deliveries") if rows else None
+    return parts.section(key, name, *rows, remark="the median of recent deliveries") if rows[1:] else None

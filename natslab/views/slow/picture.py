@@ -38,7 +38,7 @@ def draw(state: State) -> Scene:
         *((184, 640) if wide else (24, 456)),
         LONG_PAUSE if state.is_attached else PAUSE,
     )
-    y = TOP
+    y: float = TOP
     for lane in lanes:
         pen = Pen(lane.key)
         name, figures = _draw_name(lane, wide), _draw_figures(lane, wide)
