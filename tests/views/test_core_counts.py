@@ -14,6 +14,7 @@ from natslab.views.routing.fold import MAX_IN_FLIGHT
 from natslab.views.routing.state import MAX_HOPS, MAX_SUBJECTS
 from natslab.views.routing.verdicts import select_shown
 from tests.kit.wording import mentions
+from tests.views.pictures import keyed
 from tests.views.replay import Replay
 from tests.views.routings import texts
 
@@ -60,7 +61,8 @@ def test_burst_of_a_fleet_counts_every_client_and_stored_message():
     assert run.state.burst.stored == {"JOBS": 300}
     assert mentions(run.rows[-1][-1], f"at least {MAX_SUBJECTS} subjects")
     run.state.detail = False
-    assert {"300 clients", "jobs.*.*"} <= set(texts(routing.draw(run.state)))
+    scene = routing.draw(run.state)
+    assert mentions(texts(scene), "300 clients") and keyed(scene)["burst"].state["subject"] == "jobs.*.*"
     assert [name for name, verdict in verdicts(run).items() if verdict.has_received] == ["oslo"]
     assert all(verdict.fail < 0 for verdict in verdicts(run).values())
 
