@@ -11,7 +11,7 @@ from natslab._util import plugins
 from natslab._util.escaping import one_line
 from natslab._util.text import available_hint
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
+from natslab.commands.common.flags import COUNT, DURATION, NUMBER, Number, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.common.server_names import pick_server
@@ -115,8 +115,8 @@ def view(
 @switch("--detail", help="add what the live view's More detail button adds")
 @flag(
     "--width",
-    type=click.IntRange(MIN_WIDTH, WIDTH),
-    help=f"the number of pixels that the picture may take (default {PICTURE_WIDTH})",
+    type=Number(MIN_WIDTH, WIDTH),
+    help=f"pixels that the picture may take, {MIN_WIDTH} to {WIDTH} (default {PICTURE_WIDTH})",
 )
 def picture(
     context: Context,
