@@ -40,7 +40,8 @@ def format_progress(state: ViewState, consumers: list[Consumer]) -> str:
 
 
 def _group(consumers: list[Consumer], backlogs: dict[str, int]) -> dict[str, list[Consumer]]:
-    """Return the consumers of each bar by its name, which is "" for the rest. `consumers` is sorted."""
+    """Return the consumers of each bar, the furthest behind first, by its name, which is "" for the rest."""
+    consumers = sorted(consumers, key=lambda each: -backlogs[each.name])
     if len(consumers) <= MAX_BARS:
         return {each.name: [each] for each in consumers}
     by_name, groups = {each.name: each for each in consumers}, {}
@@ -54,6 +55,16 @@ def _group(consumers: list[Consumer], backlogs: dict[str, int]) -> dict[str, lis
         groups[""] = [each for name in ranked[count:] for each in groups[name]]
         ranked[count:] = [""]
     return {name: groups[name] for name in ranked}
+
+
+def _name_bar(name: str, members: list[Consumer]) -> str:
+    return f"consumers/{members[0].stream}/{name or '*'}" if members[1:] else f"backlog/{members[0].key}"
+
+
+def find_bar_keys(state: ViewState, consumers: list[Consumer]) -> dict[str, str]:
+    """Return the key of the bar that `draw_backlogs` has for each of these consumers, by consumer key."""
+    groups = _group(consumers, {each.name: count_backlog(state, each) for each in consumers})
+    return {each.key: _name_bar(name, members) for name, members in groups.items() for each in members}
 
 
 def draw_backlogs(
@@ -74,12 +85,12 @@ def draw_backlogs(
         title = f"Consumer {consumer.name}: {format_progress(state, [consumer])}."
         return boxes.group(key, row, title=title, **get_fields(consumer))
 
-    groups = _group(sorted(consumers, key=lambda each: -backlogs[each.name]), backlogs)
+    groups = _group(consumers, backlogs)
     for name, members in groups.items():
         if len(members) == 1:
             rows.append(draw_single(members[0]))
             continue
-        key, worst = f"consumers/{stream}/{name or '*'}", backlogs[members[0].name]
+        key, worst = _name_bar(name, members), backlogs[members[0].name]
         size = pluralize(len(members), "consumer" if name or len(groups) == 1 else "more consumer")
         remark = ", ".join([size] * bool(name) + [f"up to {format_int(worst)} each"] * bool(worst))
         row = _draw_row(state, key, parts.title(key, name or size, remark=remark), members, longest)

@@ -126,6 +126,11 @@ def choose_columns(
     return columns
 
 
+def find_column(columns: list[Column], seq: int) -> Column | None:
+    """Return the column that covers a sequence, if there is one."""
+    return next((each for each in columns if each.first <= seq <= each.last), None)
+
+
 def count_fillers(stream: Stream) -> int:
     """Return how many ordinary messages deserve a column. Of a long stream, a few are enough."""
     return SHORT_STREAM if stream.last - stream.start < SHORT_STREAM else 4

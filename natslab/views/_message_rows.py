@@ -80,14 +80,19 @@ def describe_partial(stream: Stream, column: Column) -> str:
     return f"{stored.format()} stored" if stored.n else "may be removed"
 
 
+def name_stored_range(stream: Stream, column: Column) -> str:
+    """Return the key of a range in a stream's row."""
+    return f"{'gap' if count_stored(stream, column) == Count(0) else 'rest'}/{stream.name}/{column.first}"
+
+
 def draw_stored_range(stream: Stream, column: Column, vacancy: str = "") -> Element:
     """Return a range in a stream's row. `vacancy` is the tooltip for one without any message."""
     stored, details = count_stored(stream, column), {"first": column.first, "last": column.last}
+    key = name_stored_range(stream, column)
     if stored == Count(0):
         title = vacancy or f"The stream has no message from {column.span}."
-        key = f"gap/{stream.name}/{column.first}"
         return draw_range(key, column, ["ghost"], is_uniform=True, title=title, state=details)
-    partial, key = describe_partial(stream, column), f"rest/{stream.name}/{column.first}"
+    partial = describe_partial(stream, column)
     title = f"Sequences {column.span}: {partial or 'all stored'}."
     return draw_range(key, column, ["stored"], is_uniform=not partial, title=title, state=details)
 
@@ -117,8 +122,9 @@ def _list_range_states(state: ViewState, consumer: Consumer, column: Column) -> 
     words = {find_known_status(state, consumer, seq).words for seq in seqs if first <= seq <= last}
     if len(cells) <= last - first and (consumer.filters or describe_partial(stream, column)):
         words.add(UNKNOWN)
-    if first <= max(consumer.delivered + 1, stream.first) and last >= stream.last > consumer.delivered:
-        words |= {"pending"} if state.ledger.count_undelivered(consumer) else set()
+    if last >= stream.last > consumer.delivered:
+        room_before = max(0, first - max(consumer.delivered + 1, stream.first))
+        words |= {"pending"} if state.ledger.count_undelivered(consumer) > room_before else set()
     return words
 
 

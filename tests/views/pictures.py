@@ -147,28 +147,9 @@ def keys(scene: Scene) -> Counter[str]:
 
 
 def _find_missing_rows(scene: Scene, row_keys: list[str]) -> list[str]:
-    """Return the keys of the table rows that have no mark, and that no mark counts.
-
-    In the acks and stream views, a range counts its messages, and the backlogs count the consumers.
-    """
-    marks = keyed(scene)
-
-    def is_counted(key: str) -> bool:
-        if match := re.fullmatch(r"(?:msg|rest|gap)/([^/]+)/(\d+)(@.*)?", key):
-            stream, seq = match[1], int(match[2])
-            ranges = (
-                m.state for k, m in marks.items() if k.startswith((f"rest/{stream}/", f"gap/{stream}/"))
-            )
-            is_in_range = any(each and each["first"] <= seq <= each["last"] for each in ranges)
-            is_at_backlog = bool(match[3]) and f"lane/{stream}/{match[3][1:]}" not in marks
-            return is_in_range or is_at_backlog or (not match[3] and f"msg/{stream}/{seq}" in marks)
-        if key == "streams":
-            return True  # the sum of the cards
-        return key.startswith(("lane/", "reader/", "more")) and any(k.startswith("consumers/") for k in marks)
-
-    return [
-        k for k in row_keys if k not in marks and not (scene.view in ("acks", "stream") and is_counted(k))
-    ]
+    """Return the keys of the table rows that have no mark for the pointer to highlight."""
+    marks = keyed(scene).keys() | {"streams"}  # the stream view's totals row is about all its cards
+    return [key for key in row_keys if key not in marks]
 
 
 def snapshotted(value: Any) -> Any:

@@ -386,3 +386,49 @@ def test_undelivered_messages_have_one_name():
     assert f"7 {name}" in marks["lane/ORDERS/billing"].title
     assert name in marks["msg/ORDERS/8@billing"].title
     assert not any(text.endswith("hold") for text in labels)
+
+
+@pytest.mark.parametrize(("count", "is_exact"), [(6, True), (25, False)])
+def test_in_progress_acks_are_counted_and_marked_even_after_the_ack(count, is_exact):
+    story, key = Story(2), "lane/ORDERS/billing/wpi"
+    story.deliver(1, 2)
+    assert key not in keyed(story.draw())
+    for _ in range(count):
+        story.wait(0.5)
+        story.answer("wpi", 2)
+    story.answer("ack", 1, 2)
+    marks, kept = keyed(story.draw()), min(count, 20)
+    assert mentions(read(marks[key]), 2, kept) and ("at least" not in read(marks[key])) == is_exact
+    assert marks["deliveries/ORDERS/billing/w1/wpi"].d.count("M") == kept
+
+
+def test_a_worker_that_answered_a_later_attempt_is_not_overdue():
+    story = Story(1)
+    story.deliver(1)
+    story.rest(11)
+    story.answer("expired", 1)
+    story.deliver(1)
+    assert keyed(story.draw())["worker/ORDERS/billing/w1"].state["unacked"] == 1
+    story.answer("nak", 1, delay=5)
+    assert keyed(story.draw())["worker/ORDERS/billing/w1"].state["unacked"] == 0
+
+
+@pytest.mark.parametrize(("pending", "is_certain"), [(300, True), (2, False)])
+def test_a_filtered_backlog_is_in_the_last_range_if_it_fits_nowhere_else(pending, is_certain):
+    story = Story(1000, filter_subject="orders.eu")
+    story.report(22, 22, num_pending=pending)
+    ranges = [mark for key, mark in keyed(story.draw()).items() if key.endswith("/range/stored")]
+    assert bool(ranges) == is_certain
+
+
+def test_a_table_row_points_to_the_mark_that_stands_for_it():
+    story = Story(40, ack_wait=600 * NS)
+    story.deliver(*range(1, 31))
+    for n in range(8):
+        story.add(f"c{n}")
+    story.state.width = NARROW
+    table, marks = acks.table(story.state), keyed(acks.draw(story.state))
+    keys = {(row[0], row[1]): key for row, key in zip(table.rows, table.keys, strict=True)}
+    first, last = read(marks[keys["billing", "20"] + "/n"]).split(" to ")
+    assert int(first) <= 20 <= int(last) and keys["billing", "1"] == CELL
+    assert marks[keys["c3", ""]].state == {"consumers": 8}

@@ -208,3 +208,11 @@ def test_long_sequences_get_stretched_dots_without_rings_that_do_not_overlap():
     ]
     assert len(dots) > 2 and all(b - a >= (w + v) / 2 for (a, w), (b, v) in pairwise(dots))
     assert not any(key.endswith("/timer") for key in marks)
+
+
+def test_six_consumers_of_a_short_stream_show_where_each_starts():
+    system = fill(8)
+    for i in range(1, 6):
+        system.add_consumer(f"c{i}")
+    marks = keyed(draw(system, "stream", width=NARROW))
+    assert all(f"at/S/c{i}/8" in marks for i in range(1, 6))

@@ -20,10 +20,10 @@ from natslab.tape.ledger.records import Attempt, Cell, Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
-from natslab.views.acks.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
+from natslab.views.acks.picture import FLUID, SIMPLE, SOURCES, TITLE, draw, table
 from natslab.views.acks.state import State, Totals, start
 from natslab.views.acks.steps import NARRATED, concerns, keeps_headline, step
-from natslab.views.acks.summary import describe, table
+from natslab.views.acks.summary import describe
 
 __all__ = [
     "FLUID",

@@ -14,7 +14,7 @@ from natslab.views._consumer_rows import COLOURS
 from natslab.views._message_rows import EXCLUDED, find_known_status
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import ack_actions
-from natslab.views.acks.state import State
+from natslab.views.acks.state import MAX_WPI, State
 from natslab.views.acks.summary import format_attempt
 from natslab.views.acks.timeline import draw_attempts
 
@@ -110,7 +110,8 @@ def _explain_no_attempts(state: State, consumer: Consumer, seq: int) -> str:
 
 def _describe_attempt(consumer: Consumer, cell: Cell, attempt: Attempt, now: float) -> str:
     """Return a line about one delivery, such as "Attempt 1 of 3 to w1: +WPI, +ACK after 2.5 s"."""
-    steps = [f"+WPI ×{len(attempt.wpi)}" if attempt.wpi[1:] else "+WPI"] * bool(attempt.wpi)
+    restarts = f"+WPI ×{len(attempt.wpi)}" + " or more" * (len(attempt.wpi) >= MAX_WPI)
+    steps = [restarts if attempt.wpi[1:] else "+WPI"] * bool(attempt.wpi)
     wait = consumer.wait(attempt.n)
     is_overdue = attempt is cell.last and consumer.shown(cell, now) == "expired"
     if attempt.timed_out_at or attempt.end == "expired" or is_overdue:

@@ -16,26 +16,28 @@ from natslab.tape.ledger.stream import Stream
 from natslab.tape.observations import Observation
 from natslab.views import _parts as parts
 from natslab.views._arrivals import draw_rate
-from natslab.views._backlogs import can_draw_dots, count_backlog, draw_backlogs
+from natslab.views._backlogs import can_draw_dots, count_backlog, draw_backlogs, find_bar_keys
 from natslab.views._columns import (
+    Column,
     Wish,
     choose_columns,
     count_fillers,
+    find_column,
     list_headline_events,
     single_out,
     wish_for_headline,
     wish_for_progress,
 )
-from natslab.views._contract import blank_scene
+from natslab.views._contract import Table, blank_scene
 from natslab.views._message_rows import draw_card, measure_row
 from natslab.views.acks import analysis
-from natslab.views.acks.controls import draw_replies, fetch_actions, list_held
+from natslab.views.acks.controls import Held, draw_replies, fetch_actions, list_held
 from natslab.views.acks.details import draw_counters, draw_selection
 from natslab.views.acks.headline import write_headline
 from natslab.views.acks.plan import build_plan
 from natslab.views.acks.rows import draw_consumer, draw_stream
 from natslab.views.acks.state import State, compute_totals, list_retried
-from natslab.views.acks.summary import format_stream_counts, idle_streams, other_streams
+from natslab.views.acks.summary import build_table, format_stream_counts, idle_streams, other_streams
 from natslab.views.acks.timeline import draw_deliveries, draw_retries
 from natslab.views.acks.workers import connect_workers, draw_workers, list_workers
 
@@ -49,7 +51,6 @@ def draw(state: State) -> Scene:
     """Return the scene of one stream, with a line for each of the others."""
     stream, plan = state.streams.get(analysis.focused_stream(state)), build_plan(state)
     everyone = state.of_stream(stream.name) if stream else []
-    events = list_headline_events(state)
     ranked = _rank(state, [*plan.consumers, *plan.more]) if plan else everyone
     is_rebuilt = bool(everyone) and all(each.reconstructed for each in everyone)
     sources = "reconstructed from events (in-memory consumer)" if is_rebuilt else SOURCES
@@ -57,13 +58,8 @@ def draw(state: State) -> Scene:
     scene = blank_scene(state, "acks", TITLE, sources, *headline)
     if stream is None or not (plan or idle_streams(state)):
         return scene
-    drawn = _choose_drawn(state, stream, ranked)
-    held, workers = list_held(state, drawn), list_workers(state, drawn[0]) if drawn else []
-    rate = draw_rate(state, state.arrivals, stream.name)
-    wishes = _list_wishes(
-        state, stream, drawn, events, [seq for _, seq in held[:1]], is_busy=rate is not None
-    )
-    columns = choose_columns(stream, stream.last, measure_row(state), wishes)
+    drawn, held, rate, columns = _choose_layout(state, stream, ranked)
+    workers = list_workers(state, drawn[0]) if drawn else []
     # The rows keep their order when the focus moves.
     rows = [
         draw_consumer(state, each, columns, held, is_alone=len(drawn) == 1)
@@ -95,6 +91,43 @@ def draw(state: State) -> Scene:
     connect_workers(state, scene, sheet, workers)
     scene.marks += sheet.marks
     return scene
+
+
+@with_render_scope
+def table(state: State) -> Table:
+    """Return the table, in which the key of each row is that of the dot, range or bar that stands for it."""
+    listed, plan = build_table(state), build_plan(state)
+    if plan is None:
+        return listed
+    stream, everyone = plan.stream, state.of_stream(plan.stream.name)
+    drawn, _, _, columns = _choose_layout(state, stream, _rank(state, [*plan.consumers, *plan.more]))
+    bars = find_bar_keys(state, everyone) if len(drawn) < len(everyone) else {}
+    for each in drawn:
+        bars.pop(each.key, None)
+
+    def find_mark(key: str, name: str, seq: str) -> str:
+        if key == "more":
+            return f"consumers/{stream.name}/count"
+        if key.startswith("stream/"):
+            return key
+        column = find_column(columns, int(seq)) if seq else None
+        if column and not column.is_single:
+            key = f"at/{stream.name}/{name}/{column.first}/range"
+        return bars.get(f"{stream.name}/{name}", key)
+
+    listed.keys = [find_mark(key, *row[:2]) for key, row in zip(listed.keys, listed.rows, strict=True)]
+    return listed
+
+
+def _choose_layout(
+    state: State, stream: Stream, ranked: list[Consumer]
+) -> tuple[list[Consumer], list[Held], Element | None, list[Column]]:
+    """Return the consumers with dots, the messages that the lab holds, a busy stream's rate, and the columns."""
+    drawn = _choose_drawn(state, stream, ranked)
+    held, rate = list_held(state, drawn), draw_rate(state, state.arrivals, stream.name)
+    targets, events = [seq for _, seq in held[:1]], list_headline_events(state)
+    wishes = _list_wishes(state, stream, drawn, events, targets, is_busy=rate is not None)
+    return drawn, held, rate, choose_columns(stream, stream.last, measure_row(state), wishes)
 
 
 def _rank(state: State, consumers: list[Consumer]) -> list[Consumer]:

@@ -28,7 +28,7 @@ from natslab.views._message_rows import (
 )
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import Held, ack_actions
-from natslab.views.acks.state import State, compute_totals, is_certainly_stored
+from natslab.views.acks.state import MAX_WPI, State, compute_totals, is_certainly_stored
 from natslab.views.acks.summary import format_attempt, format_counts, label_cell
 
 _FLAG = 22.0  # height of the ack floor's label
@@ -95,9 +95,21 @@ def draw_consumer(
         boxes.pad(dots if x is None else _add_floor(dots, consumer, x, floor * has_flag), top=4, bottom=3),
         draw_notes(consumer, columns, state.now if is_alone and consumer.pending else None),
         boxes.pad(draw_key(f"{key}/key", _list_tally(state, consumer, states), words), top=2),
+        boxes.text(f"{key}/wpi", _describe_progress_acks(consumer, columns), parts.REMARK),
         boxes.text(f"{key}/waits", "The redelivery waits for a pull." * is_stuck, "t12 ink3"),
         gap=2,
     )
+
+
+def _describe_progress_acks(consumer: Consumer, columns: list[Column]) -> str:
+    """Return a sentence on the drawn message whose ack wait a worker restarted last; "" if there is none."""
+    cells = (consumer.cells.get(each.first) for each in columns if each.is_single)
+    restarts = [(cell.last.wpi[::-1], cell.seq) for cell in cells if cell and cell.last and cell.last.wpi]
+    if not restarts:
+        return ""
+    times, seq = max(restarts)
+    count = Count(len(times), len(times) < MAX_WPI).format("in-progress ack")
+    return f"Message {format_int(seq)}: {count} restarted its ack wait."
 
 
 def _locate_floor(consumer: Consumer, columns: list[Column]) -> float | None:

@@ -17,6 +17,9 @@ from natslab.views._contract import ViewState
 IDLE_AFTER = 1.5  # seconds without events after which counters and cells must agree
 
 
+MAX_WPI = 20  # in-progress acks of one delivery that the ledger keeps
+
+
 class Totals(msgspec.Struct):
     """A consumer's message counts by state. The outcomes are those since its creation or latest reset.
 

@@ -392,7 +392,7 @@ def format_attempt(consumer: Consumer, attempt: int) -> str:
 
 
 @with_render_scope
-def table(state: State) -> Table:
+def build_table(state: State) -> Table:
     """Return the table: a row per consumer, per notable message of it, and per stream not drawn."""
     columns = ["consumer", "message", "state", "attempt", "client", "subject"]
     rows: list[list[str]] = []

@@ -36,6 +36,7 @@ class _Bar(NamedTuple):
     end: float
     colour: str
     client: str
+    restarts: list[float]  # the times of its in-progress acks
 
 
 class _Axis(NamedTuple):
@@ -63,7 +64,8 @@ def _to_bar(consumer: Consumer, cell: Cell, attempt: Attempt, now: float) -> _Ba
     elif outcome == "acked" and consumer.certain_state(cell) == "settled":
         outcome = "removed"
     is_last = attempt is cell.last and outcome in ("nak", "expired") and consumer.last_chance(cell)
-    return _Bar(attempt.t, max(attempt.t, end), "dead" if is_last else _COLOURS[outcome], attempt.client)
+    colour = "dead" if is_last else _COLOURS[outcome]
+    return _Bar(attempt.t, max(attempt.t, end, attempt.since), colour, attempt.client, attempt.wpi)
 
 
 def _list_bars(state: State, consumer: Consumer, cell: Cell) -> list[_Bar]:
@@ -104,12 +106,16 @@ def _draw_lane(key: str, axis: _Axis, bars: list[_Bar]) -> Element:
     height = max(14, 3 * max(len(ends) for _, _, ends in placed))
 
     def draw(at: Frame) -> Iterator[Mark]:
-        shapes = dict.fromkeys(_COLOURS.values(), "")
+        shapes, notches = dict.fromkeys(_COLOURS.values(), ""), ""
         for bar, track, batch in placed:
             left, pitch = min(axis.locate(at, bar.start), at.right - 2), height / len(batch)
             right, top = max(left + 2, axis.locate(at, bar.end) - 1), at.top + pitch * track
             shapes[bar.colour] += f"M{px(left)} {px(top)}H{px(right)}V{px(top + pitch - 1)}H{px(left)}Z"
-        return (path(f"{key}/{colour}", d, f"fill {colour}") for colour, d in shapes.items() if d)
+            for x in (axis.locate(at, t) for t in bar.restarts):
+                notches += f"M{px(x - 1)} {px(top)}H{px(x + 1)}V{px(top + pitch - 1)}H{px(x - 1)}Z"
+        yield from (path(f"{key}/{colour}", d, f"fill {colour}") for colour, d in shapes.items() if d)
+        if notches:
+            yield path(f"{key}/wpi", notches, "fill ground", title="An in-progress ack restarted the ack wait.")
 
     return boxes.figure(height, draw)
 
@@ -137,6 +143,7 @@ def draw_deliveries(state: State, consumer: Consumer) -> Element | None:
         text = boxes.text("deliveries/rest", pluralize(len(names) - MAX_LANES, "more worker"), parts.REMARK)
         rows.append(boxes.stack(text, _draw_lane("deliveries/rest", axis, others), gap=1))
     remark = "each bar runs from a delivery to its reply or timeout"
+    remark += "; a gap in it is an in-progress ack" * any(bar.restarts for bar in bars)
     return parts.section(
         "deliveries", "Recent deliveries", *rows, _draw_axis("deliveries/axis", axis), remark=remark
     )

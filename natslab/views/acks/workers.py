@@ -71,9 +71,11 @@ def list_workers(state: State, consumer: Consumer) -> list[Worker]:
         )
     for cell in (*list_retried(consumer)[-MAX_TIMED:], *unsettled_cells(consumer)):
         for attempt in cell.attempts:
-            if not (worker := workers.get(attempt.client)) or attempt.end not in ("", "expired"):
+            if not (worker := workers.get(attempt.client)):
                 continue
-            if not cell.waits:
+            if attempt.end not in ("", "expired"):
+                worker.unanswered.pop(cell.seq, None)  # it may have missed an earlier attempt
+            elif not cell.waits:
                 if worker.fate == "killed" and attempt is not cell.last and not consumer.was_fast:
                     worker.unanswered[cell.seq] = "never acked"
             elif attempt is cell.last and is_abandoned(state, consumer, cell.seq):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from natslab._util.text import command, format_int, pluralize
@@ -14,7 +14,7 @@ from natslab.tape.ledger.records import Consumer
 from natslab.tape.observations import Observation
 from natslab.views import _parts as parts
 from natslab.views._arrivals import draw_rate
-from natslab.views._backlogs import can_draw_dots, draw_backlogs, format_progress
+from natslab.views._backlogs import can_draw_dots, draw_backlogs, find_bar_keys, format_progress
 from natslab.views._captions import Note, draw_captions
 from natslab.views._columns import (
     ROOMY,
@@ -24,6 +24,7 @@ from natslab.views._columns import (
     align,
     choose_columns,
     count_fillers,
+    find_column,
     single_out,
     wish_for_headline,
     wish_for_progress,
@@ -37,6 +38,7 @@ from natslab.views._message_rows import (
     draw_notes,
     list_causes,
     measure_row,
+    name_stored_range,
 )
 from natslab.views.stream.details import draw_shelf_heading
 from natslab.views.stream.messages import describe_rule, draw_column, write_caption
@@ -52,6 +54,7 @@ from natslab.views.stream.summary import (
 
 MAX_SHELVES = 4
 MAX_PAYLOAD_WIDTH = 110.0
+TINY_STREAM, MAX_TINY_ROWS = 12, 6  # sequences, and the consumers of such a stream that get a row of dots
 MAX_SHARED_ROWS = 4  # of dots, for several streams and their consumers together
 
 
@@ -69,7 +72,8 @@ class Card:
         self.is_alone = len(shown) == 1
         self.consumers = list_consumers(state, stream.name) if stream.exists else []
         is_crowded = not self.is_alone and sum(1 + len(each.readers) for each in shown) > MAX_SHARED_ROWS
-        self.has_dots = can_draw_dots(stream.record, self.consumers) and not is_crowded
+        is_tiny = stream.last - stream.record.start < TINY_STREAM and len(self.consumers) <= MAX_TINY_ROWS
+        self.has_dots = (is_tiny or can_draw_dots(stream.record, self.consumers)) and not is_crowded
         self.omits_consumers = is_crowded and len(self.consumers) <= 2  # its captions name them
         self.rate = draw_rate(state, state.arrivals, stream.name)
         slots = stream.slots.values() if self.is_alone and stream.messages < SHORT_STREAM else ()
@@ -203,6 +207,21 @@ class Card:
             dot = parts.dot(f"{name}/sign", sign, colour)
             yield boxes.row((dot, 2 * parts.DOT_RADIUS), (boxes.text(name, text), None))
 
+    def find_mark_keys(self, row_keys: Iterable[str]) -> Iterator[str]:
+        """Yield the key of the mark that stands for each of the stream's table rows, such as a range."""
+        name = self.stream.name
+        bars = {} if self.has_dots else find_bar_keys(self.state, self.consumers)
+        for key in row_keys:
+            kind, _, rest = key.partition("/")
+            if kind == "reader":
+                yield f"consumers/{name}/count" if rest == name else bars.get(rest, key)
+            elif kind in ("msg", "rest", "gap") and (
+                column := find_column(self.columns, int(rest.rpartition("/")[2]))
+            ):
+                yield f"msg/{name}/{column.first}" if column.is_single else name_stored_range(self.stream.record, column)
+            else:
+                yield key
+
     def draw_backlogs(self) -> Element:
         """Return its consumers as bars, each of which opens the acks view."""
         return draw_backlogs(self.state, self.consumers, lambda c: {"opens": ["acks", c.stream, c.name]})
@@ -216,7 +235,8 @@ class Card:
         rows = [self._draw_consumer(each, words) for each in self.consumers]
         usual = [(colour, each) for each, colour in COLOURS.items() if each in words and each != "due again"]
         self.key_entries = dict.fromkeys(usual) | self.key_entries
-        return boxes.stack(*rows, draw_key(f"legend/{self.stream.name}", self.key_entries, words), gap=8)
+        gap = 3 if rows[4:] else 8
+        return boxes.stack(*rows, draw_key(f"legend/{self.stream.name}", self.key_entries, words), gap=gap)
 
     def _draw_consumer(self, consumer: Consumer, words: set[str]) -> Element:
         """Return a consumer's name and dots, and add the words for their states to `words`."""
@@ -244,4 +264,4 @@ class Card:
             state={"delivered": reader.delivered, "floor": reader.floor, "unacked": reader.out},
             opens=["acks", consumer.stream, consumer.name],
         )
-        return boxes.stack(heading, dots, draw_notes(consumer, self.columns))
+        return boxes.stack(heading, dots, draw_notes(consumer, self.columns), gap=1 if self.consumers[4:] else 4)

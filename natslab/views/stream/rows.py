@@ -6,8 +6,11 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import sanitize_text
+from natslab.tape.ledger.cache import with_render_scope
+from natslab.views._columns import list_headline_events
 from natslab.views._contract import Table
 from natslab.views._counts import Count
+from natslab.views.stream.card import Card
 from natslab.views.stream.jobs import describe_jobs
 from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves, choose_columns
 from natslab.views.stream.reasons import LONG_REASONS, VACANCIES
@@ -27,17 +30,19 @@ from natslab.views.stream.summary import (
 )
 
 
+@with_render_scope
 def table(state: State) -> Table:
     """Return the table: rows for each stream, its oldest and newest messages, and its consumers.
 
     A single stream also gets a row per subject; several get a totals row instead.
     """
-    shown, rows = state.shown, []
+    shown, rows, events = state.shown, [], list_headline_events(state)
     if len(shown) > 1:
         total = pluralize(sum(each.messages for each in shown), "message")
         rows.append(("streams", ["all", f"{len(shown)} streams", "", total, ""]))
     for stream in shown[:MAX_CARDS]:
-        rows += _list_rows(stream, _list_columns(stream, shown), len(shown) == 1)
+        keys, cells = zip(*_list_rows(stream, _list_columns(stream, shown), len(shown) == 1), strict=True)
+        rows += zip(Card(state, stream, events).find_mark_keys(keys), cells, strict=True)
     if rest := shown[MAX_CARDS:]:
         total = pluralize(sum(each.messages for each in rest), "message")
         rows.append(("more/streams", [f"{len(rest)} more", "", "", total, ""]))
@@ -46,13 +51,12 @@ def table(state: State) -> Table:
 
 
 def _list_columns(stream: Stream, shown: list[Stream]) -> list[Column]:
-    """Return the messages and ranges that get a row. Several streams get fewer each."""
+    """Return the messages and ranges that get a row. Several streams, or long sequence numbers, get fewer."""
     max_count, max_digits, lead = 24, 72, 3
     if len(shown) > 1:
         lists = [choose_columns(each, 13, 2) for each in shown[:MAX_CARDS]]
         are_short = all(len(each) <= 10 and all(c.kind != "rest" for c in each) for each in lists)
         max_count, max_digits, lead = (13, 41, 2) if are_short or len(shown) > 4 else (24, 100, 2)
-    # Saved notebooks compare these rows, which are fewer for longer sequence numbers.
     return choose_columns(
         stream, max(4, min(max_count, int(max_digits / (len(str(stream.last)) + 0.6)))), lead
     )
