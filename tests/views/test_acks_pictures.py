@@ -432,3 +432,21 @@ def test_a_table_row_points_to_the_mark_that_stands_for_it():
     first, last = read(marks[keys["billing", "20"] + "/n"]).split(" to ")
     assert int(first) <= 20 <= int(last) and keys["billing", "1"] == CELL
     assert marks[keys["c3", ""]].state == {"consumers": 8}
+
+
+@pytest.mark.parametrize(("rival", "is_singled_out"), [(0, False), (5, True)])
+def test_no_consumer_is_furthest_behind_in_a_tie(rival, is_singled_out):
+    story = Story(9)
+    for n in range(4):
+        story.add(f"c{n}")
+        story.report(rival, rival, name=f"c{n}")
+    assert ("backlog/ORDERS/billing/remark" in keyed(acks.draw(story.state))) == is_singled_out
+
+
+@pytest.mark.parametrize("unseen", [0, 50])
+def test_a_busy_workers_total_is_a_lower_bound_if_deliveries_were_missed(unseen):
+    story = Story(200, ack_wait=600 * NS)
+    story.deliver(*range(1, 121))
+    story.report(0, 120 + unseen, 120 + unseen)
+    total = read(keyed(acks.draw(story.state))["worker/ORDERS/billing/w1/count"])
+    assert mentions(total, 120) and ("at least" in total) == bool(unseen)

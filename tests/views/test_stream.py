@@ -737,3 +737,20 @@ def test_removal_names_the_lowered_limit_even_if_that_was_raised_again(reports_b
     for limit in (2, 5, 5)[reports_before:]:
         story.report("ORDERS", 2, 4, 5, max_msgs=limit)
     assert {gone.limit for gone in orders.gone} == {2}
+
+
+def test_a_steady_trickle_is_drawn_as_dots() -> None:
+    story = Story()
+    story.add_stream()
+    for seq in range(1, 21):
+        story.store(seq, t=seq / 2)
+    marks = keyed(stream.draw(story.state))
+    assert "rate/ORDERS" not in marks and "msg/ORDERS/20" in marks
+
+
+@pytest.mark.parametrize(("discard", "fate"), [("old", "removed"), ("new", "rejected")])
+def test_the_rule_on_a_card_follows_the_discard_policy(discard: str, fate: str) -> None:
+    story = Story()
+    story.add_stream(max_msgs=5, discard=discard)
+    rule = keyed(stream.draw(story.state))["stream/ORDERS/how"]
+    assert isinstance(rule, Text) and mentions(rule.runs[0][0], "max_msgs", 5, fate)

@@ -122,7 +122,7 @@ def table(state: State) -> Table:
 def _choose_layout(
     state: State, stream: Stream, ranked: list[Consumer]
 ) -> tuple[list[Consumer], list[Held], Element | None, list[Column]]:
-    """Return the consumers with dots, the messages that the lab holds, a busy stream's rate, and the columns."""
+    """Return the consumers with dots, the held messages, a busy stream's rate, and the columns."""
     drawn = _choose_drawn(state, stream, ranked)
     held, rate = list_held(state, drawn), draw_rate(state, state.arrivals, stream.name)
     targets, events = [seq for _, seq in held[:1]], list_headline_events(state)

@@ -115,7 +115,9 @@ def _draw_lane(key: str, axis: _Axis, bars: list[_Bar]) -> Element:
                 notches += f"M{px(x - 1)} {px(top)}H{px(x + 1)}V{px(top + pitch - 1)}H{px(x - 1)}Z"
         yield from (path(f"{key}/{colour}", d, f"fill {colour}") for colour, d in shapes.items() if d)
         if notches:
-            yield path(f"{key}/wpi", notches, "fill ground", title="An in-progress ack restarted the ack wait.")
+            yield path(
+                f"{key}/wpi", notches, "fill ground", title="An in-progress ack restarted the ack wait."
+            )
 
     return boxes.figure(height, draw)
 

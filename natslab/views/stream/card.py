@@ -218,7 +218,11 @@ class Card:
             elif kind in ("msg", "rest", "gap") and (
                 column := find_column(self.columns, int(rest.rpartition("/")[2]))
             ):
-                yield f"msg/{name}/{column.first}" if column.is_single else name_stored_range(self.stream.record, column)
+                yield (
+                    f"msg/{name}/{column.first}"
+                    if column.is_single
+                    else name_stored_range(self.stream.record, column)
+                )
             else:
                 yield key
 
@@ -264,4 +268,6 @@ class Card:
             state={"delivered": reader.delivered, "floor": reader.floor, "unacked": reader.out},
             opens=["acks", consumer.stream, consumer.name],
         )
-        return boxes.stack(heading, dots, draw_notes(consumer, self.columns), gap=1 if self.consumers[4:] else 4)
+        return boxes.stack(
+            heading, dots, draw_notes(consumer, self.columns), gap=1 if self.consumers[4:] else 4
+        )

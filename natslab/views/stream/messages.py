@@ -64,7 +64,9 @@ def write_caption(state: State, stream: Stream, column: Column, has_consumer_row
     if slot.twice:
         return pluralize(slot.twice, "duplicate")
     if stream.limits.retention == "limits":
-        return "the ring shows its age" * (slot.seq == stream.first < 100 and stream.expires(slot) > state.now)
+        return "the ring shows its age" * (
+            slot.seq == stream.first < 100 and stream.expires(slot) > state.now
+        )
     if dead_end := _DEAD_ENDS.get(wait := find_wait(stream, slot)):
         return dead_end
     names = [
