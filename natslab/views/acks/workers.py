@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from itertools import islice
-from statistics import median
 
 from natslab._util.text import format_int, format_wait, natural_key
 from natslab.drawing import boxes
@@ -16,12 +15,12 @@ from natslab.tape.observations.observation import MIN_PACE, is_user
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import is_abandoned
 from natslab.views._counts import Count
+from natslab.views._paces import list_slow, measure_paces
 from natslab.views.acks.state import State, list_retried, unsettled_cells
 
 MIN_BURST = 100  # deliveries to one worker, beyond which a burst may only have been counted
 MAX_WORKERS, MAX_DOTS = 4, 4
-MAX_TIMED = 300  # the newest messages, whose times give the workers' pace
-SLOW = 3  # times the fastest worker's time, from which a worker is called slow
+MAX_RECENT = 300  # the newest messages, among which the workers' deliveries are looked for
 _GUTTER = 28.0
 
 #: What a worker has done with a message that it has not answered -> the colour of its dot
@@ -37,13 +36,9 @@ class Worker:
     deliveries: Count
     fate: str = ""
     unanswered: dict[int, str] = field(default_factory=dict)
-    times: list[float] = field(default_factory=list)  # seconds from each recent delivery to its ack
+    pace: float = 0.0  # its median seconds from a delivery to the ack; 0 if none was seen
+    is_slow: bool = False
     latest: tuple[float, int, int] = (-RECENTLY, 0, 0)  # time, sequence and attempt of its newest delivery
-
-    @property
-    def pace(self) -> float:
-        """Its median time in seconds from a delivery to the ack; 0 if none was seen."""
-        return median(self.times) if self.times else 0.0
 
 
 def list_workers(state: State, consumer: Consumer) -> list[Worker]:
@@ -56,12 +51,14 @@ def list_workers(state: State, consumer: Consumer) -> list[Worker]:
     }
     if not workers:
         return []
-    for cell in islice(reversed(consumer.cells.values()), MAX_TIMED):
+    for cell in islice(reversed(consumer.cells.values()), MAX_RECENT):
         for attempt in cell.attempts:
             if (worker := workers.get(attempt.client)) and attempt.t >= 0 and not attempt.inferred:
                 worker.latest = max(worker.latest, (attempt.t, cell.seq, attempt.n))
-                if attempt.end == "acked" and attempt.by == attempt.client:
-                    worker.times.append(max(0.0, attempt.ended - attempt.t))
+    paces = {name: pace for name, pace in measure_paces(consumer).items() if name in workers}
+    slow = list_slow(paces)
+    for name, pace in paces.items():
+        workers[name].pace, workers[name].is_slow = pace.wait, name in slow
     absent = state.observed.context.absent if state.observed else {}
     for name, worker in workers.items():
         worker.fate = (
@@ -69,7 +66,7 @@ def list_workers(state: State, consumer: Consumer) -> list[Worker]:
             if absent.get(name) == "killed"
             else absent.get(state.ledger.names.find_program(name), "")
         )
-    for cell in (*list_retried(consumer)[-MAX_TIMED:], *unsettled_cells(consumer)):
+    for cell in (*list_retried(consumer)[-MAX_RECENT:], *unsettled_cells(consumer)):
         for attempt in cell.attempts:
             if not (worker := workers.get(attempt.client)):
                 continue
@@ -85,25 +82,16 @@ def list_workers(state: State, consumer: Consumer) -> list[Worker]:
                 worker.unanswered[cell.seq] = "overdue" if is_late else "holds"
     for worker in workers.values():
         worker.fate = "disconnected" * bool(worker.unanswered) if worker.fate == "closed" else worker.fate
-    fastest = _find_fastest(list(workers.values()))
-    return sorted(workers.values(), key=lambda w: (not w.fate, not _is_slow(w, fastest), not w.unanswered))
-
-
-def _find_fastest(workers: list[Worker]) -> float:
-    return min((each.pace for each in workers if each.times), default=0.0)
-
-
-def _is_slow(worker: Worker, fastest: float) -> bool:
-    return len(worker.times) > 1 and worker.pace >= SLOW * max(fastest, MIN_PACE)
+    return sorted(workers.values(), key=lambda w: (not w.fate, not w.is_slow, not w.unanswered))
 
 
 def draw_workers(state: State, consumer: Consumer, workers: list[Worker], *, is_named: bool) -> Element:
     """Return a card for each of the first workers, and the totals of the rest."""
     shown, rest = sorted(workers[:MAX_WORKERS], key=lambda w: natural_key(w.name)), workers[MAX_WORKERS:]
-    paces, fastest = [each.pace for each in shown if each.times], _find_fastest(workers)
+    paces = [each.pace for each in shown if each.pace]
     slowest = max(paces) if len(paces) > 1 else 0
     rows = [boxes.text("workers", f"Workers of {consumer.name}" * is_named, parts.REMARK)]
-    rows += [_draw_worker(each, slowest, is_slow=_is_slow(each, fastest)) for each in shown]
+    rows += [_draw_worker(each, slowest) for each in shown]
     if rest:
         is_complete = not consumer.has_more_clients
         total = Count(
@@ -114,16 +102,16 @@ def draw_workers(state: State, consumer: Consumer, workers: list[Worker], *, is_
     return boxes.pad(boxes.stack(*rows, gap=6), _GUTTER)
 
 
-def _draw_worker(worker: Worker, slowest: float, *, is_slow: bool) -> Element:
+def _draw_worker(worker: Worker, slowest: float) -> Element:
     """Return a worker's card. Its bar is its pace out of `slowest` seconds, which is 0 without a rival."""
     key, count = worker.key, worker.deliveries
     # "2 deliveries" beside a message could be taken for the attempts of that message.
     total = f"got {count.format()} in total"
     pace = f"{format_wait(round(worker.pace * 1e9))} to ack"
-    remark = worker.fate or "slow" * is_slow or pace * (worker.pace >= MIN_PACE > slowest)
+    remark = worker.fate or "slow" * worker.is_slow or pace * (worker.pace >= MIN_PACE > slowest)
     lines = [parts.heading(key, worker.name, remark=remark, count=total)]
-    if worker.times and slowest >= MIN_PACE:
-        text = boxes.text(f"{key}/pace", pace, "t12 w6" if is_slow else parts.REMARK, "end")
+    if worker.pace and slowest >= MIN_PACE:
+        text = boxes.text(f"{key}/pace", pace, "t12 w6" if worker.is_slow else parts.REMARK, "end")
         lines.append(boxes.row((parts.bar(f"{key}/bar", worker.pace / slowest, "flight"), None), (text, 108)))
     holdings: list[Element] = []
     for word, colour in _COLOURS.items():
@@ -137,7 +125,7 @@ def _draw_worker(worker: Worker, slowest: float, *, is_slow: bool) -> Element:
     details: dict[str, object] = {"deliveries": count.n, "unacked": len(worker.unanswered)}
     details |= {"state": worker.fate} if worker.fate else {}
     title = f"{worker.name} {total}."
-    if worker.times:
+    if worker.pace:
         title += " Its time is the median from a delivery to the ack, over its recent messages."
     paint = "edge dead base-ground dash" if worker.fate else parts.CLIENT
     box = boxes.panel(f"{key}/box", boxes.stack(*lines, boxes.wrap(*holdings), gap=2), paint, padding=(12, 6))

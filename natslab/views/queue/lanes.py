@@ -20,8 +20,8 @@ from natslab.views.queue.outcomes import (
     LOST,
     RECEIVED,
     Outcomes,
+    find_paces,
     find_slow,
-    measure_paces,
 )
 from natslab.views.queue.plan import Panel, Row
 from natslab.views.queue.rounds import count_round
@@ -128,7 +128,7 @@ class Lanes:
         else:
             place = server_of(self.state, lane)
             remarks.append(place and f"on {place}")
-            if self.slow and group and (pace := measure_paces(self.state, group).get(lane.label)):
+            if self.slow and group and (pace := find_paces(self.state, group).get(lane.label)):
                 remarks.append(f"acks after {format_wait(round(pace.wait * 1e9))}")
             is_core = group is not None and not group.consumer
             if lane.gone:

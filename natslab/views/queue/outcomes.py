@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from statistics import median
-from typing import NamedTuple
 
 from natslab.tape.ledger.cache import per_render
 from natslab.tape.ledger.outcomes import count_outcomes
 from natslab.tape.ledger.records import Consumer
 from natslab.views import _consumer_rows as consumer_rows
 from natslab.views._consumer_rows import Status, find_status
+from natslab.views._paces import Pace, list_slow, measure_paces
 from natslab.views.queue.state import Brick, Group, Lane, State
 
 RECEIVED, IN_FLIGHT, LOST = "received", "in flight", "lost"
@@ -19,8 +18,6 @@ REDELIVERED, UNKNOWN = "redelivered", "outcome unknown"
 COLOURS = {RECEIVED: "flight", "acked": "done", **consumer_rows.COLOURS, REDELIVERED: "retry"}
 COLOURS |= {UNKNOWN: "stored", IN_FLIGHT: "flight later", LOST: "dead"}
 CORE_OUTCOMES = {"here": RECEIVED, "way": IN_FLIGHT, "lost": LOST}
-MIN_ACKS = 3  # that a worker needs before it is compared with the others
-SLOW_FACTOR, MIN_SLOW = 3, 0.02  # how many times longer than the others a slow worker takes; in seconds
 
 
 def find_record(state: State, group: Group) -> Consumer | None:
@@ -78,35 +75,17 @@ class Outcomes:
         return status or Status(UNKNOWN if self.counts[lane.label][UNKNOWN] else self.rest)
 
 
-class Pace(NamedTuple):
-    """A worker's recent acks: their number, and the median seconds to each."""
-
-    acks: int
-    wait: float  # from the delivery
-    work: float  # from the previous ack, if the message waited for that in a batch
-
-
 @per_render
-def measure_paces(state: State, group: Group) -> dict[str, Pace]:
-    """Return the pace of each worker that the ledger saw ack its own deliveries, by its label."""
-    record, spans = find_record(state, group), dict[str, list[tuple[float, float]]]()
-    for cell in record.cells.values() if record else ():
-        last = cell.last if cell.label == "acked" else None
-        if last and last.by == last.client and last.by in group.lanes and 0 <= last.t <= last.ended:
-            spans.setdefault(last.by, []).append((last.ended, last.t))
-    paces = {}
-    for label, times in spans.items():
-        times.sort()
-        works = (end - max(start, times[i - 1][0] if i else 0) for i, (end, start) in enumerate(times))
-        paces[label] = Pace(len(times), median(end - start for end, start in times), median(works))
-    return paces
+def find_paces(state: State, group: Group) -> dict[str, Pace]:
+    """Return the pace of each of a group's workers, by its label; {} for a core group."""
+    record = find_record(state, group)
+    return {
+        label: pace
+        for label, pace in (measure_paces(record) if record else {}).items()
+        if label in group.lanes
+    }
 
 
 def find_slow(state: State, group: Group) -> list[Lane]:
-    """Return the workers that usually take several times as long to ack a message as most of the others."""
-    paces = {label: pace for label, pace in measure_paces(state, group).items() if pace.acks >= MIN_ACKS}
-    if len(paces) < 2:
-        return []
-    _, wait, work = (SLOW_FACTOR * median(sorted(each)[:-1]) for each in zip(*paces.values(), strict=True))
-    work = max(MIN_SLOW, work)
-    return [group.lanes[label] for label, pace in paces.items() if pace.wait > wait and pace.work > work]
+    """Return a group's slow workers."""
+    return [group.lanes[label] for label in list_slow(find_paces(state, group))]

@@ -7,7 +7,7 @@ from natslab.drawing import boxes
 from natslab.drawing.boxes import Element
 from natslab.drawing.text import short_name
 from natslab.views import _parts as parts
-from natslab.views.queue.outcomes import measure_paces
+from natslab.views.queue.outcomes import find_paces
 from natslab.views.queue.state import Group, Lane, State
 from natslab.views.queue.summary import describe_verdict, format_share
 
@@ -44,7 +44,7 @@ def draw_shares(state: State, group: Group, lanes: list[Lane], name_width: float
 
 def draw_paces(state: State, group: Group, lanes: list[Lane], name_width: float) -> Element | None:
     """Return a bar for each worker's median time from a delivery to its ack; None for fewer than two."""
-    paces, rows = measure_paces(state, group), []
+    paces, rows = find_paces(state, group), []
     longest = max((pace.wait for pace in paces.values()), default=0) or 1
     for lane in lanes:
         if pace := paces.get(lane.label):
