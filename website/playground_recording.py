@@ -18,7 +18,7 @@ from natslab._util.files import write_atomic
 from natslab.course.playground.orders import GROUP, STREAM, OrderBook
 from natslab.course.playground.playground import Playground
 from natslab.course.playground.view import create_flow_player
-from natslab.drawing.scene import NARROW, WIDTH
+from natslab.drawing.scene import MIN_WIDTH, TOP
 from natslab.errors import CommandError
 from natslab.playback.scene_diff import SceneEncoder
 from natslab.runtime.lab import Lab
@@ -36,9 +36,9 @@ READING_TIME = 4.5  # seconds for a step that the server does not time
 _SETTINGS = "natslab shop set --ack after --rate 0.5"  # slow enough for one packer, and for a newcomer
 _PACKED_BEFORE = 4  # orders before the crash, so that the opening has both packers at work
 _KILL_AFTER = 1.0  # seconds of packing, by which the order's dot has arrived
-_OPTIONS = flow.Options(noun="order", height=400, client_slot=(200, 0))  # this height centres two packers
-#: The part of each scene that is shown: without the room for a headline, and for further packers.
-_CROPS = {WIDTH: {"top": 136, "height": 348}, NARROW: {"top": 108}}
+_OPTIONS = flow.Options(noun="order", height=1)  # as low as its parts allow
+_WIDE = 720  # the narrowest picture in which the orders flow from left to right
+_CROP = {"top": TOP - 8}  # without the room for a headline
 
 T = TypeVar("T")
 
@@ -84,13 +84,13 @@ def save_story(story: Story, path: Path) -> None:
     write_atomic(path, msgspec.json.encode(story))
 
 
-def record_story(options: flow.Options = _OPTIONS) -> Story:
-    """Run the playground, and return the story, drawn with `options`. Raises CommandError if no run fits."""
+def record_story() -> Story:
+    """Run the playground, and return the story. Raises CommandError if no run fits."""
     for _ in range(ATTEMPTS):
         playground = Playground(LEVEL)
         try:
             steps = _Run(playground.lab).play()
-            return _draw_story(playground.lab.tape, steps, options)
+            return _draw_story(playground.lab.tape, steps)
         except _Deviation as e:
             problem = str(e)
         finally:
@@ -186,9 +186,9 @@ class _Run:
         raise _Deviation(problem)
 
 
-def _draw_story(tape: Tape, steps: list[Step], options: flow.Options) -> Story:
+def _draw_story(tape: Tape, steps: list[Step]) -> Story:
     """Return the story of a tape, whose `steps` are in tape time."""
-    player = create_flow_player(tape, options)
+    player = create_flow_player(tape, _OPTIONS)
     events = tape.order.between(0, tape.head)
     times = list(itertools.accumulate((event.t for event in events), max))  # reports can be out of order
     # A step begins one frame after its event, so that its first scene has the related events too.
@@ -203,7 +203,7 @@ def _draw_story(tape: Tape, steps: list[Step], options: flow.Options) -> Story:
                 scene.sentence, scene.note = [], []
                 frame = encoder.frame(scene)
                 if "scene" in frame:
-                    frame["scene"] |= _CROPS[width]
+                    frame["scene"] |= _CROP
                 yield {"t": round(now - limits[0], 3), **frame}
 
     return Story(
@@ -211,6 +211,6 @@ def _draw_story(tape: Tape, steps: list[Step], options: flow.Options) -> Story:
         start=limits[0],
         duration=limits[-1] - limits[0],
         steps=[replace(step, t=round(limits[i] - limits[0], 3)) for i, step in enumerate(steps)],
-        wide=list(draw_frames(WIDTH)),
-        narrow=list(draw_frames(NARROW)),
+        wide=list(draw_frames(_WIDE)),
+        narrow=list(draw_frames(MIN_WIDTH)),
     )

@@ -7,11 +7,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from natslab._util.text import format_int
-from natslab.drawing.layout import Point
-from natslab.drawing.pen import Pen, label, path
-from natslab.drawing.scene import Mark
-from natslab.drawing.shapes import px
-from natslab.drawing.text import fit, short_name, text_width
+from natslab.drawing.text import short_name
 from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer, last_per_subject
 from natslab.views._contract import ViewState
@@ -27,10 +23,8 @@ COLOURS = {
     "pending": "stored", "ack pending": "flight", "due again": "retry", "acked": "done", "done": "done",
     "delivered": "done", "terminated": "dead", "reached max_deliver": "dead", "removed": "ghost",
 }  # fmt: skip
-LEGEND_LINE = 14.0
-_SIGN, _GAP = 13.0, 9.0  # the room for a legend entry's colour, and between two entries
 
-Entry = tuple[str, str]  # of a legend: a colour, or "none" or "unknown" for those signs, and its words
+Entry = tuple[str, str]  # of a legend: a colour and its words
 
 
 class Status(NamedTuple):
@@ -105,28 +99,6 @@ def count_progress(state: ViewState, consumers: list[Consumer]) -> dict[str, str
     }
 
 
-def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float) -> None:
-    """Draw "stream ORDERS" or the like within `room` pixels, in smaller type if necessary."""
-    size = "t13" if text_width(f"{kind} ", "t13") + text_width(name, "t13 w6") <= room else "t11"
-    is_whole = text_width(f"{kind} ", size) + text_width(name, f"{size} w6") <= room
-    # The shape shows the kind too, so the name gets the room if both do not fit.
-    before = [(f"{kind} ", f"{size} ink2")] if is_whole else []
-    pen.label("name", x, y, [*before, (fit(name, room, f"{size} w6", 3), f"{size} w6")])
-
-
-def draw_absence(key: str, at: Point, state: ViewState, consumer: Consumer, seq: int, message: str) -> Mark:
-    """Return the sign for a message without a status: a dash if it is not for the consumer, or else "?"."""
-    x, y = at
-    if not is_excluded(state, consumer, seq):
-        title = f"natslab does not know whether {message} is for this consumer."
-        return label(f"{key}/unknown", x, y + 4, "?", "t12 ink3 middle", title=title)
-    return _draw_dash(f"{key}/none", x, y, f"This consumer's filter or start excludes {message}.")
-
-
-def _draw_dash(key: str, x: float, y: float, title: str = "") -> Mark:
-    return path(key, f"M{px(x - 4)} {px(y)}H{px(x + 4)}", "edge ink3", 1.5, title=title)
-
-
 def list_exceptions(statuses: Iterable[Status], now: float) -> list[Entry]:
     """Return a legend's entries for the rarer states among these dots, with the earliest redelivery."""
     entries, statuses = [], list(statuses)
@@ -135,40 +107,3 @@ def list_exceptions(statuses: Iterable[Status], now: float) -> list[Entry]:
         entries.append(("retry", f"due again{wait}"))
     ended = dict.fromkeys(each.words for each in statuses if COLOURS.get(each.words) == "dead")
     return entries + [("dead", words) for words in ended]
-
-
-def _measure_entry(text: str) -> float:
-    """Return the width of a legend's entry. It depends only on the number of digits, so that none jitters."""
-    return _SIGN + text_width("".join("0" if c.isdigit() else c for c in text), "t11")
-
-
-def wrap_legend(entries: list[Entry], width: float) -> list[list[Entry]]:
-    """Break a legend's entries into lines of at most `width` pixels."""
-    lines: list[list[Entry]] = []
-    used = math.inf
-    for entry in entries:
-        if (used := used + _GAP + _measure_entry(entry[1])) > width:
-            lines.append([])
-            used = _measure_entry(entry[1])
-        lines[-1].append(entry)
-    return lines
-
-
-def draw_legend(pen: Pen, lines: list[list[Entry]], at: Point, width: float, after: str = "") -> float:
-    """Draw a legend's lines below `at`, and return the last baseline. Counts wait for the trip `after`."""
-    left, y = at
-    for entries in lines:
-        x, y = left, y + LEGEND_LINE
-        for colour, text in entries:
-            key = f"key/{text.lstrip('≈0123456789 ').partition(' in ')[0]}"
-            if colour == "none":
-                pen.add(_draw_dash(f"{pen.key}/{key}/sign", x + 4.5, y - 4))
-            elif colour == "unknown":
-                pen.label(f"{key}/sign", x + 4.5, y, "?", "t11 ink3 middle")
-            else:
-                paint = "edge stored base-panel2" if colour == "stored" else f"fill {colour}"
-                pen.circle(f"{key}/sign", x + 4.5, y - 4, 4.5, paint)
-            is_count = text.lstrip("≈")[:1].isdigit()  # other words would leave their sign alone meanwhile
-            pen.label(key, x + _SIGN, y, text, "t11 ink2", max_width=width - _SIGN, after=after * is_count)
-            x += _measure_entry(text) + _GAP
-    return y

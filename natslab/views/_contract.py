@@ -178,7 +178,7 @@ def qualify_name(state: ViewState, name: str, client: str) -> str:
 
 def choose_width(view: Any, available: int, detail: bool) -> int:
     """Return the `state.width` at which a view is drawn in this many pixels, at this level."""
-    if hasattr(view, "FLUID") or (hasattr(view, "WIDE_SIMPLE") and available >= WIDTH):
+    if hasattr(view, "FLUID"):
         return max(MIN_WIDTH, min(WIDTH, available))
     return WIDTH if detail and available >= WIDTH else NARROW
 

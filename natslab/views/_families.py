@@ -8,8 +8,8 @@ from collections.abc import Iterable
 
 from natslab.tape.subject import tokens
 
-#: From the first later word with a digit on, as in a pod's name; or else the digits at the end.
-_INSTANCE = re.compile(r"(?<=[-_.#/: ])[^-_.#/: ]*\d.*|(?<=\D)\d+$")
+#: From the first later word with a digit on, as in a pod's name; or else the digits that end a name or host.
+_INSTANCE = re.compile(r"(?<=[-_.#/: ])[^-_.#/: ]*\d.*|(?<=\D)\d+(?=$|\.)")
 
 
 @functools.lru_cache(maxsize=4096)

@@ -1,4 +1,4 @@
-"""Draw the README's GIF: the story of the site's front page, in a layout that a phone can show legibly."""
+"""Draw the README's GIF: the story of the site's front page."""
 
 from __future__ import annotations
 
@@ -10,13 +10,12 @@ from PIL import Image
 from playwright.sync_api import Browser
 
 from natslab.playback.html_page import stylesheet
-from natslab.views import flow
 from tests.manual import ROOT
 from website import front_page
 from website.playground_recording import record_story
 
-WIDTH, HEIGHT = 500, 312  # CSS pixels: the narrow picture at its tallest, with margins
-SCALE = 1.6  # for the README's 800 pixels
+WIDTH, HEIGHT = 750, 325  # CSS pixels: the wide picture, with margins
+SCALE = 1.2  # sharp at the README's 800 pixels
 FRAME_MS = 60
 
 _STATIC = ROOT / "website/static"
@@ -31,7 +30,7 @@ body .front-controls { display: none !important; }
 
 def animation(browser: Browser, target: Path) -> None:
     """Record the playground, and save the story to `target` as a GIF at its real speed."""
-    story = record_story(flow.Options(noun="order", height=1))  # in columns, even when narrow
+    story = record_story()
     page = browser.new_page(viewport={"width": WIDTH, "height": HEIGHT}, device_scale_factor=SCALE)
     page.clock.install(time=0)
     page.clock.pause_at(60)  # so that frames are evenly spaced, however slow the screenshots are

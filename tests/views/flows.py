@@ -10,7 +10,7 @@ from natslab.drawing.scene import Circle, Group, Rect
 from natslab.tape.event import Ack, Conn, Deliver, End, Pub, Recv, Store, Sub
 from natslab.tape.observations.faults import SEVERED
 from natslab.views import flow
-from tests.views.pictures import assert_inside, assert_legible, keyed, keys, text_boxes
+from tests.views.pictures import assert_inside, assert_legible, find_covered_texts, keyed, keys, text_boxes
 from tests.views.replay import Replay
 
 EMBEDDED = flow.Options(noun="order", height=448, client_slot=(250, 24), add_slot=True)
@@ -141,12 +141,18 @@ def _list_shapes(marks, dx=0, dy=0):
             yield mark.key, (dx + mark.x, dy + mark.y, dx + mark.x + mark.w, dy + mark.y + mark.h)
 
 
+def locate(scene):
+    """Return the left, top, right and bottom of each rectangle and circle, by key."""
+    return dict(_list_shapes(scene.marks))
+
+
 def assert_apart(scene):
     """Assert that no boxes overlap, nor any dots, slots and texts, and that none of these crosses a box."""
     assert_legible(scene)
     assert_inside(scene)
     assert max(keys(scene).values()) == 1
-    shapes = dict(_list_shapes(scene.marks))
+    shapes = locate(scene)
+    assert not (covered := find_covered_texts(scene)), covered
     frames = {key: box for key, box in shapes.items() if key.endswith("/box")}
     solids = {key: box for key, box in shapes.items() if key.endswith("/face/o") or key.startswith("slot/")}
     texts = {box.key: box[2:] for box in text_boxes(scene) if not box.key.endswith("/face/n")}

@@ -103,7 +103,7 @@ def test_the_message_in_the_headline_is_drawn(view):
 
 def test_the_count_of_unacked_messages_has_the_colour_of_its_dots():
     system = fill(2).deliver("gone", 1).kill("gone")
-    sign = "consumer/S/c/key/ack pending/sign"
+    sign = "consumer/S/c/key/0/o"
     assert "retry" in keyed(system.draw())[sign].classes
     assert "flight" in keyed(system.deliver("w", 2).draw())[sign].classes
 

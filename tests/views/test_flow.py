@@ -42,7 +42,7 @@ def test_headline_holds_a_drop_and_then_stays_steady():
         headlines.append(" ".join(flow.describe(system.state)))
     assert len(set(headlines)) == 2
     assert mentions(headlines[20], "orders.us") and mentions(headlines[-1], "billing")
-    assert system.dots("msg/dropped", EMBEDDED) == [(2, "dead")]
+    assert system.dots("msg/dropped", EMBEDDED) == [(1, "dead"), (2, "dead")]
 
 
 def test_absent_subscriber_misses_messages():
@@ -135,7 +135,8 @@ def test_fast_line_shows_a_rate_instead_of_dots():
     system = System()
     for _ in range(150):
         system.publish("ticks", "w", after=0.018)
-    assert mentions(system.check()["line/sender/shop/subject/ticks/rate"].runs[0][0], 50)
+    assert mentions(system.check()["subject/ticks/rate"].runs[0][0], 50)
+    assert "subject/ticks/chart" in system.check()
     assert not system.scene.flights
 
 
@@ -214,7 +215,7 @@ def test_state_and_picture_are_bounded_and_keep_their_totals(monkeypatch):
         if i % 800 == 199:
             sizes.append(len(msgspec.msgpack.encode(system.state)))
     assert sizes[-1] < 1.05 * sizes[0]
-    assert len(system.rows) < 40 and {"w3399", "s3399"} <= set(system.column(0))
+    assert len(system.rows) < 40 and {"w*", "s3399"} <= set(system.column(0))
     assert sum(int(row[3]) for row in system.rows if row[1] == "subject") == 2400
 
 

@@ -24,7 +24,7 @@ def read(scene, prefix):
     return [m.runs[0][0] for key, m in keyed(scene).items() if key.startswith(prefix) and hasattr(m, "runs")]
 
 
-@pytest.mark.parametrize("options", [None, EMBEDDED], ids=["lanes", "columns"])
+@pytest.mark.parametrize("options", [None, EMBEDDED], ids=["plain", "embedded"])
 @pytest.mark.parametrize("second", ["c", "d"])
 def test_each_worker_is_connected_to_its_consumer(second, options):
     system = System().create().store().store()
@@ -89,18 +89,16 @@ def test_dots_travel_between_a_worker_and_its_consumers_row():
     system = System().create().add_consumer("d").store().deliver("w", 1, consumer="d")
     marks = keyed(scene := system.draw(mode="live"))
     send, delivery = scene.flights
-    assert (send.x, send.y) == (marks["msg/S/1"].x, marks["msg/S/1"].y)
-    assert path_points(delivery.d)[0] == (marks["msg/consumer/S/d/1"].x, marks["msg/consumer/S/d/1"].y)
+    assert send.y == marks["msg/S/1"].y
+    assert path_points(delivery.d)[0][1] == marks["msg/consumer/S/d/1"].y
 
 
 def test_counts_change_when_the_travelling_dot_arrives():
     system = System().create().store().deliver("w", 1)
     marks = keyed(scene := system.draw(mode="live"))
-    assert marks["stream/S/count"].after == marks["consumer/S/c/key/pending"].after == scene.flights[0].key
+    assert marks["stream/S/count"].after == marks["consumer/S/c/key/1"].after == scene.flights[0].key
     marks = keyed(scene := system.ack("w", 1).draw(mode="live"))
-    assert (
-        marks["consumer/S/c/key/ack pending"].after == scene.flights[-1].key != marks["stream/S/count"].after
-    )
+    assert marks["consumer/S/c/key/1"].after == scene.flights[-1].key != marks["stream/S/count"].after
 
 
 def test_client_of_two_consumers_has_one_box_with_a_count_for_each():
@@ -128,7 +126,7 @@ def test_fifty_consumers_are_grouped_with_their_totals(of):
         system.add_consumer(f"c{i}").deliver(f"w{i}", 1, consumer=f"c{i}")
     assert_apart(scene := system.draw(width=NARROW, detail=False))
     rows = {key: m.state for key, m in keyed(scene).items() if key.startswith("consumer") and m.state}
-    assert len(rows) == 4 and scene.height < 640 and ("consumer/S/c7" in rows) == bool(of)
+    assert len(rows) == 2 + len(of) and scene.height < 640 and ("consumer/S/c7" in rows) == bool(of)
     assert sum(int(each["ack pending"]) for each in rows.values()) == 49
     assert sum(int(each["pending"]) for each in rows.values()) == 51
 
@@ -137,7 +135,7 @@ def test_consumer_that_redelivers_keeps_its_row_in_a_crowd():
     system = System().create().store().deliver("w", 1).deliver("w", 1, attempt=2)
     for i in range(9):
         system.add_consumer(f"c{i}").deliver(f"w{i}", 1, consumer=f"c{i}")
-    assert {"consumer/S/c", "consumers/S"} <= keyed(system.draw()).keys()
+    assert {"consumer/S/c", "consumers/S/c*"} <= keyed(system.draw()).keys()
 
 
 def test_consumer_without_acks_calls_no_message_acked():

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from natslab.drawing.scene import NARROW
+from natslab.drawing.scene import MIN_WIDTH, NARROW, WIDTH
 from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
 from natslab.tape.event import Conn, End, Many, Pub, Recv
@@ -12,7 +12,7 @@ from natslab.tape.tape import Tape
 from natslab.views import flow
 from tests.kit.wording import mentions
 from tests.views.flows import EMBEDDED, System, assert_apart
-from tests.views.pictures import keyed
+from tests.views.pictures import keyed, text_boxes
 
 
 def read_counts(scene):
@@ -24,7 +24,7 @@ def test_each_client_has_one_box_on_each_side_and_no_lines_cross():
     system = System()
     for subject, sender, receiver in ("uab", "vba", "wab", "xba", "yab", "zba"):
         system.publish(subject, receiver, by=sender)
-    assert_apart(scene := system.draw(width=NARROW))
+    assert_apart(scene := system.draw())
     marks = keyed(scene)
     boxes = {key.removesuffix("/box") for key in marks if key.endswith("/box")}
     assert boxes == {"servers", "sender/a", "sender/b", "client/a", "client/b"}
@@ -37,8 +37,8 @@ def test_each_client_has_one_box_on_each_side_and_no_lines_cross():
 def test_crowded_system_names_at_most_twelve_clients_on_a_side():
     system = System()
     for i in range(120):
-        system.publish(f"s{i % 8}", "w", by=f"c{i}")
-    assert_apart(scene := system.draw(width=NARROW, detail=False))
+        system.publish(f"s{i % 8}", "w", by=f"c{chr(97 + i // 26)}{chr(97 + i % 26)}")
+    assert_apart(scene := system.draw(detail=False))
     assert 0 < sum(bool(re.fullmatch(r"sender/\w+/box", key)) for key in keyed(scene)) <= 12
     assert (
         sum(map(int, (m.runs[0][0] for k, m in keyed(scene).items() if re.match("sender.*/count/", k))))
@@ -79,14 +79,6 @@ def test_a_subject_is_listed_once_if_its_stream_came_later():
     system.publish("S.new")
     texts = list_sent_lines(system.create().store())
     assert len(texts) == 2 and texts.count("S.new") == 1
-
-
-def test_a_travelling_dot_passes_above_the_stored_ones():
-    scene = System().create().store().store().store().draw()
-    stored, way = keyed(scene)["msg/S/2"], path_points(scene.flights[-1].d)
-    (before, y), (after, same_y) = way[-3:-1]
-    assert before < stored.x < after and y == same_y < stored.y - 20
-    assert way[-1] == (keyed(scene)["msg/S/3"].x, stored.y)
 
 
 def test_headline_names_only_the_latest_exchange():
@@ -162,48 +154,17 @@ def test_only_a_player_that_missed_discarded_events_shows_lower_bounds():
     tape.close()
 
 
-def test_long_subjects_in_one_box_keep_the_part_that_differs():
-    system = System()
-    for region in ("europe", "america"):
-        system.publish(f"warehouse.inventory.{region}.stock_level_has_changed_again", "w", by="shop")
-    marks = keyed(system.draw(width=NARROW))
-    lines = [m.runs[0][0] for key, m in marks.items() if key.startswith("sender/shop/line/")]
-    assert len(lines) == 2 and "europe" in "".join(lines) and "america" in "".join(lines)
-
-
-@pytest.mark.parametrize(
-    ("names", "ends"),
-    [
-        (
-            ["NATS-JetStream-example-publisher", "NATS-JetStream-example-subscriber"],
-            ["publisher", "subscriber"],
-        ),
-        (["NATS-JetStream-example-publisher#2", "NATS-JetStream-example-publisher"], ["r#2", "publisher"]),
-        (["billing-department-order-worker-1", "shipping-department-order-worker-1"], ["rker-1", "rker-1"]),
-    ],
-)
-def test_long_names_keep_what_tells_them_apart(names, ends):
-    system = System().connect(names[1], "a")
-    system.publish("a", names[1], by=names[0])
-    scene = system.draw()
-    shown = [
-        keyed(scene)[f"{side}/{name}/name"].runs[0][0]
-        for side, name in zip(("sender", "client"), names, strict=True)
-    ]
-    assert shown[0] != shown[1] and all(map(str.endswith, shown, ends))
-    assert all(name[-12:] in " ".join(flow.describe(system.add(after=60).state)) for name in names)
-
-
-def test_long_names_with_the_same_end_keep_their_beginning():
-    system = System()
+@pytest.mark.parametrize("width", [MIN_WIDTH, NARROW, WIDTH])
+def test_long_names_and_subjects_are_drawn_whole_and_once(width):
+    system, names = System(), []
     for team in ("inventory", "notification"):
-        system.connect(worker := f"{team}-service-worker", "jobs")
-        system.publish("jobs", worker, by=f"{team}-service-publisher")
-    marks = keyed(system.draw(width=NARROW))
-    assert (
-        len({mark.runs[0][0] for key, mark in marks.items() if "-service-" in key and key.endswith("/name")})
-        == 4
-    )
+        worker, sender = f"{team}-department-order-worker", f"{team}-department-order-publisher"
+        subject = f"warehouse.{team}.europe.germany.stock_level_has_changed_again"
+        system.connect(worker, subject).publish(subject, worker, by=sender)
+        names += [worker, sender, subject]
+    assert_apart(scene := system.draw(width=width))
+    text = "".join(box.text for box in text_boxes(scene))
+    assert [text.count(name) for name in names] == [1] * len(names)
 
 
 def test_a_failed_command_in_a_notebook_yields_to_a_program_that_succeeds():

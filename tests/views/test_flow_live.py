@@ -17,7 +17,7 @@ from tests.views.pictures import keyed, text_boxes
 from tests.views.replay import Replay
 
 BUTTONS = flow.Options(noun="order", button_slot=(92, 20), shows_ack_wait=True)
-LIVE = replace(BUTTONS, is_live_system=True)
+LIVE = flow.Options(noun="order", shows_ack_wait=True, is_live_system=True)
 PACKERS = [f"packer-{i}" for i in range(1, 5)]
 
 
@@ -106,7 +106,7 @@ def test_worker_is_drawn_only_at_what_it_reads_now():
     move(system, "billing", "bills")
     scene = system.draw(LIVE, detail=False)
     assert list_ends(scene, "billing") == {"consumer/S/bills"}
-    assert "subject/S.new" not in keyed(scene) and scene.height <= 410
+    assert "subject/S.new" not in keyed(scene) and scene.height <= 420
 
 
 @pytest.mark.parametrize("has_stream", [False, True])

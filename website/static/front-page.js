@@ -41,10 +41,10 @@ window.natslabPlay = async ([story, source]) => {
     get: name => name === 'carried' || undefined,
     on: (event, listener) => event === 'msg:custom' && listeners.add(listener),
     off: (event, listener) => listeners.delete(listener),
-    send({ op, narrow }) {
+    send({ op, width }) {
       if (op !== 'hello') return;
       queueMicrotask(() => {
-        frames = narrow ? story.narrow : story.wide;
+        frames = width < story.wide[0].scene.width ? story.narrow : story.wide;
         next = frames.findLastIndex(frame => frame.scene && frame.t <= time);
         update();
       });

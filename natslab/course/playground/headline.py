@@ -15,8 +15,8 @@ from natslab.views.flow.channels import is_plumbing
 from natslab.views.flow.clients import PILE
 from natslab.views.flow.dots import name_message
 from natslab.views.flow.exchanges import choose_exchange, describe_exchange
+from natslab.views.flow.labels import count_messages, name_clients
 from natslab.views.flow.news import find_longest_queue, find_notice, format_news, is_current, is_shown
-from natslab.views.flow.plan import count_messages, name_clients
 from natslab.views.flow.present import select_present
 from natslab.views.flow.state import DEAD, DEFAULTS, FAILURES, READING_TIME, Channel, Client, News, Options
 from natslab.views.flow.summary import compose_text, describe_traffic
@@ -61,7 +61,7 @@ def _describe_failure(news: News) -> list[str]:
     """Return the headline and the note about a message that the user has typed, and that has failed."""
     _, headline, note = format_news(replace(news, number=0), DEFAULTS)
     if news.kind == "dropped":
-        headline = f"Your last message on {short_name(news.subject, 30)} reached nobody."
+        headline = f"Your last message on {short_name(news.subject)} reached nobody."
     return [headline, note]
 
 
@@ -78,7 +78,7 @@ def _describe_notice(state: flow.State, options: Options) -> list[str]:
             f"Several {options.noun}s" if notice.count else name_message(options, notice.number).capitalize()
         )
         cause = "The subject was" if notice.detail else "No subscription matched"
-        return [f"{what} reached nobody.", f"{cause} {short_name(notice.subject, 30)}."]
+        return [f"{what} reached nobody.", f"{cause} {short_name(notice.subject)}."]
     return format_news(notice, options)[1:]
 
 

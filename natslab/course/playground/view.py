@@ -14,7 +14,7 @@ class ShopView:
     """The flow view's picture with these options. If they name a noun, it is a shop and has its headline."""
 
     TITLE, SOURCES, DESCRIBES_STATE = flow.TITLE, flow.SOURCES, flow.DESCRIBES_STATE
-    SIMPLE = WIDE_SIMPLE = True
+    SIMPLE = FLUID = True
     State = headline.ShopState
     fold, table = staticmethod(headline.fold), staticmethod(flow.table)
     step, describe_step = staticmethod(flow.step), staticmethod(flow.describe_step)

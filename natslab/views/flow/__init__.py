@@ -9,16 +9,16 @@ For lessons:
 """
 
 from natslab.views.flow.fold import fold
-from natslab.views.flow.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw
+from natslab.views.flow.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.flow.state import Options, State, start
 from natslab.views.flow.summary import DESCRIBES_STATE, describe, describe_step, step, table
 
 __all__ = [
     "DESCRIBES_STATE",
+    "FLUID",
     "SIMPLE",
     "SOURCES",
     "TITLE",
-    "WIDE_SIMPLE",
     "Options",
     "State",
     "describe",

@@ -5,125 +5,242 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from natslab._util.text import format_int, pluralize
-from natslab.drawing.pen import Pen, label, path
+from natslab._util.text import format_int, format_interval, pluralize
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element, Frame
+from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
-from natslab.drawing.text import short_name, text_width
+from natslab.drawing.text import short_name
 from natslab.tape.ledger.records import Consumer
-from natslab.tape.ledger.stream import Stream
-from natslab.views._consumer_rows import count_progress, draw_absence, draw_heading, draw_legend
+from natslab.views import _parts as parts
+from natslab.views._consumer_rows import COLOURS, count_progress, is_excluded, list_exceptions
 from natslab.views._dots import draw_timer
-from natslab.views.flow.consumers import find_drawn_status
-from natslab.views.flow.dots import RADIUS, STREAM_LEG_TIME, draw_dot, format_more, name_message
+from natslab.views.flow.canvas import Canvas, at_least, behind, delay, headed, list_remarks
+from natslab.views.flow.consumers import choose_sequences, find_drawn_status, list_settings
+from natslab.views.flow.details import list_consumers
+from natslab.views.flow.dots import STREAM_LEG_TIME, draw_dot, format_more, name_message
 from natslab.views.flow.gaps import describe_removals
-from natslab.views.flow.layout import SLOT, SMALL_LINE, ConsumerRow, Row
-from natslab.views.flow.state import Options, State
+from natslab.views.flow.model import ConsumerRow, Row
+from natslab.views.flow.news import find_notice
+from natslab.views.flow.state import State
 
-
-def locate_slot(row: Row, seq: int = 0) -> float:
-    """Return the x of a message's dot in a row. Without one, return that of the place after the last dot."""
-    index = row.sequences.index(seq) if seq in row.sequences else min(len(row.sequences), row.slots - 1)
-    return row.text_x + SLOT * (index + 0.5)
+PADDING = 12
+_HEIGHT = 2 * parts.DOT_RADIUS + 6  # with room for a timer's ring
 
 
 def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> str:
     """Return the latest dot to travel to a stream, or back to these consumers. Counts wait for it."""
-    for key, trip in reversed(state.trips.items()):
+    for key, trip in reversed(state.trips.items()) if not row.rate else ():
         is_answer = trip.kind != "deliver" and trip.consumer_name in consumers
         if trip.channel == row.key and (trip.kind == "send" or is_answer):
             return key
     return ""
 
 
-def draw_belt(options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
-    """Yield a stream's dots, with the oldest on the left."""
-    channel, y = row.channel, row.box.y + row.box.port
-    if row.newer:
-        yield label(f"msg/{row.key}/more", locate_slot(row), y + 4, format_more(row.newer), "t11 w6 middle")
-    if not stream.messages:
-        text = describe_removals(stream) or "empty"
-        yield label(f"removed/{row.key}", row.text_x, y + 4, text, "t11 ink3", max_width=row.text_width)
-    older = stream.within(0, row.sequences[0] - 1) - stream.unlocated if row.sequences else 0
-    if older > 0:
-        title = f"{pluralize(older, 'older message is', 'older messages are')} not drawn."
-        yield label(f"older/{row.key}", row.text_x - 8, y + 1, "…", "t11 ink2", title=title)
-    for seq in row.sequences:
-        number, arrival = channel.find_number(seq), channel.arrivals.get(seq, "")
-        title = f"{name_message(options, number)} is stored at sequence {format_int(seq)}."
-        at = locate_slot(row, seq), y
-        yield draw_dot(
-            f"msg/{stream.name}/{seq}", at, number, "stored", title, f"{stream.name} {seq}", arrival
-        )
-    yield from _draw_gaps(row, stream, row.key, y)
+def draw_section(key: str, *elements: Element | None, **fields: object) -> Element:
+    """Return elements as a padded group with these fields, whose whole area takes clicks."""
 
+    def draw_area(at: Frame) -> list[Mark]:
+        return [
+            rect(
+                f"{key}/area",
+                at.left,
+                at.top,
+                at.right - at.left,
+                at.bottom - at.top,
+                "fill ground",
+                opacity=0,
+            )
+        ]
 
-def _draw_gaps(row: Row, stream: Stream, key: str, y: float) -> Iterator[Mark]:
-    """Yield a dashed line between neighbouring dots that have stored messages between them."""
-    for before, seq in pairwise(row.sequences):
-        if stream.within(before + 1, seq - 1):
-            d = f"M{px(locate_slot(row, seq) - SLOT / 2)} {px(y - 16)}V{px(y + 16)}"
-            yield path(f"gap/{key}/{before}", d, "edge ink2 dash", title="Some messages are left out here.")
-
-
-def draw_consumers(state: State, options: Options, row: Row) -> Iterator[Mark]:
-    """Yield the rows of a stream's consumers."""
-    for entry in row.consumers:
-        yield _draw_texts(state, row, entry)
-        if entry.consumer and entry.has_dots:
-            y = entry.box.y + entry.box.port
-            for seq in row.sequences:
-                yield _draw_message(state, options, row, entry.consumer, seq, y)
-            yield from _draw_gaps(row, state.ledger.streams[row.channel.name], entry.key, y)
-
-
-def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
-    """Return a consumer's name and settings, and the legend with its counts."""
-    pen, box, stream = Pen(entry.key), entry.box, row.channel.name
-    left, room = row.text_x, row.text_width
-    pen.rect("area", left - 8, box.y, room + 16, box.h, "fill ground", opacity=0)  # it takes the clicks
-    if box.y > row.box.y + 3:
-        pen.path("divider", f"M{px(left - 8)} {px(box.y)}H{px(box.right - 6)}", "edge line")
-    if is_group := len(entry.names) > 1:
-        name = pluralize(len(entry.names), "more consumer" if len(row.consumers) > 1 else "consumer")
-        pen.label("name", left, box.y + 17, name, "t12 w6", max_width=room)
-    else:
-        name = f"Consumer {short_name(entry.names[0])}"
-        taken = text_width(entry.aside, "t11") + 8 if entry.aside else 0
-        draw_heading(pen, left, box.y + 17, "consumer", entry.names[0], room - taken)
-    if entry.aside:
-        pen.label("aside", left + room, box.y + 17, entry.aside, "t11 ink2 end")
-    y = box.y + 17
-    for i, line in enumerate(entry.remarks):
-        pen.label(f"line/{i}", left, y := y + SMALL_LINE, line, "t11 ink2", max_width=room)
-    y = box.y + box.port + 18 if entry.has_dots else y
-    draw_legend(pen, entry.legend, (left, y), room, find_latest_trip(state, row, entry.names))
-    consumers = [each for n in entry.names if (each := state.ledger.find(stream, n))]
-    if not consumers:
-        return pen.group(f"{name}: deleted.")
-    counts = count_progress(state, consumers)
-    title = f"{name}: {', '.join(f'{count} {words}' for words, count in counts.items())}."
-    return pen.group(title, state=counts, opens=["acks", stream, *entry.names * (not is_group)])
-
-
-def _draw_message(state: State, options: Options, row: Row, consumer: Consumer, seq: int, y: float) -> Mark:
-    """Return the dot of a message at a consumer, with its timer; a dash if it is not for that consumer."""
-    status, number = find_drawn_status(state, consumer, seq), row.channel.find_number(seq)
-    key, message = f"msg/consumer/{consumer.key}/{seq}", name_message(options, number)
-    at = locate_slot(row, seq), y
-    if not status.words:
-        return draw_absence(key, at, state, consumer, seq, message)
-    cell, colour, title = consumer.cells.get(seq), status.colour, status.describe(message, consumer)
-    ack = (
-        f"ack/{consumer.key}/{seq}/{cell.acked_attempt}"
-        if cell and cell.acked_attempt and not status.span
-        else ""
+    return boxes.group(
+        key, behind(boxes.pad(boxes.stack(*elements, gap=0), PADDING, 5, PADDING, 5), draw_area), **fields
     )
-    if ack in state.trips and state.mode == "live" and state.now - state.trips[ack].t < STREAM_LEG_TIME:
-        colour, ack = "flight", ""  # its ack is still seen travelling
-    arrival = row.channel.arrivals.get(seq, "")
-    dot = draw_dot(key, at, number, colour, title, f"{consumer.stream} {seq}", arrival, ack)
-    if status.span:
-        draw_timer(ring := Pen(key), 0, 0, RADIUS, colour, status.span)
-        dot.marks += ring.marks
-    return dot
+
+
+def draw_rate(row: Row) -> Element:
+    """Return a busy channel's messages a second, as a number and as a chart of the last minute."""
+    points = [(float(second), float(count)) for second, count in row.channel.history.items()][:-1]
+    text = boxes.text(f"{row.key}/rate", f"{format_int(round(row.rate))} a second", "t12 num", "end")
+    chart = parts.sparkline(f"{row.key}/chart", points, "stored", _HEIGHT - 10)
+    return at_least(boxes.pad(boxes.row((chart, None), (text, 100), align="end"), top=5), _HEIGHT)
+
+
+class Belt:
+    """The messages of a stream that fit a width, at the same x for the stream and for its consumers."""
+
+    def __init__(self, canvas: Canvas, row: Row, width: float) -> None:
+        self.canvas, self.state, self.row = canvas, canvas.state, row
+        self.stream = stream = self.state.ledger.streams[row.channel.name]
+        largest = max(row.channel.numbers.values(), default=stream.last)
+        self.pitch = parts.dot_width("0" * len(str(largest))) + 6
+        consumers = [entry.consumers[0] for entry in row.consumers if entry.has_dots]
+        room = max(2, int((width - 2 * PADDING + 6) // self.pitch)) if row.has_belt and not row.rate else 0
+        self.sequences, self.newer = (
+            choose_sequences(stream, consumers, room, self._find_topic()) if room else ([], 0)
+        )
+
+    def _find_topic(self) -> int:
+        """Return the sequence that the headline is about, or 0. A running shop keeps its dots in place."""
+        notice, channel = find_notice(self.state), self.row.channel
+        if not notice or notice.subject != channel.name or self.canvas.plan.options.has_controls:
+            return 0
+        matches = (seq for seq, number in channel.numbers.items() if number == notice.number)
+        return next(matches, 0) if channel.numbers else notice.number
+
+    def _locate(self, at: Frame, index: int) -> tuple[float, float]:
+        return at.left - 3 + self.pitch * (index + 0.5), at.y
+
+    def draw_stream(self) -> Element:
+        """Return the stream's dots, with the oldest on the left."""
+        if self.row.rate:
+            return behind(draw_rate(self.row), lambda _: [], f"port/{self.row.key}")
+        if not (self.stream.messages or self.sequences):
+            text = boxes.text(
+                f"removed/{self.row.key}", describe_removals(self.stream) or "empty", "t12 ink3"
+            )
+            return behind(at_least(boxes.pad(text, top=9), _HEIGHT), lambda _: [], f"port/{self.row.key}")
+        return self.canvas.reserve(_HEIGHT, self._draw_stored, f"port/{self.row.key}")
+
+    def _draw_stored(self, at: Frame) -> Iterator[Mark]:
+        row, stream, channel = self.row, self.stream, self.row.channel
+        if self.newer:
+            x, y = self._locate(at, len(self.sequences))
+            yield label(
+                f"msg/{row.key}/more", x - self.pitch / 2 + 2, y + 4, format_more(self.newer), "t12 ink2"
+            )
+        if self.sequences and (older := stream.within(0, self.sequences[0] - 1) - stream.unlocated) > 0:
+            title = f"{pluralize(older, 'older message is', 'older messages are')} not drawn."
+            d = f"M{px(at.left - 9)} {px(at.y)}H{px(at.left - 1)}"
+            yield path(f"older/{row.key}", d, "edge ink2", 1.5, dash="1.5 1.5", title=title)
+        for i, seq in enumerate(self.sequences):
+            number, is_held = channel.find_number(seq), stream.surely_holds(seq)
+            fate = f"is stored at sequence {format_int(seq)}" if is_held else "was removed"
+            title, colour = (
+                f"{name_message(self.canvas.plan.options, number)} {fate}.",
+                "stored" if is_held else "ghost",
+            )
+            key, message, after = (
+                f"msg/{stream.name}/{seq}",
+                f"{stream.name} {seq}",
+                channel.arrivals.get(seq, ""),
+            )
+            yield draw_dot(key, self._locate(at, i), str(number or ""), colour, title, message, after)
+        yield from self._draw_gaps(row.key, at)
+
+    def _draw_gaps(self, key: str, at: Frame) -> Iterator[Mark]:
+        """Yield a dashed line between neighbouring dots that have stored messages between them."""
+        for i, (before, seq) in enumerate(pairwise(self.sequences)):
+            if self.stream.within(before + 1, seq - 1):
+                d = f"M{px(self._locate(at, i)[0] + self.pitch / 2)} {px(at.top + 2)}V{px(at.bottom - 2)}"
+                yield path(
+                    f"gap/{key}/{before}", d, "edge ink2 dash", title="Some messages are left out here."
+                )
+
+    def draw_consumer(self, entry: ConsumerRow) -> Element:
+        """Return a consumer's name, settings, dots and counts; or the totals of several."""
+        state, options, key = self.state, self.canvas.plan.options, entry.key
+        if not entry.consumers:
+            heading = parts.title(key, entry.label, "consumer" * (len(entry.names) == 1))
+            return draw_section(
+                key,
+                heading,
+                *list_remarks(key, ["deleted"]),
+                title=f"Consumer {short_name(entry.label)}: deleted.",
+            )
+        counts = count_progress(state, entry.consumers)
+        progress = ", ".join(f"{count} {words}" for words, count in counts.items())
+        if entry.names[1:]:
+            size = pluralize(len(entry.names), "consumer") if "*" in entry.label else ""
+            is_open = state.selection == key or entry.label in state.of
+            members = (
+                boxes.pad(list_consumers(self.canvas, entry, f"{key}/member"), top=4) if is_open else None
+            )
+            elements = parts.title(key, entry.label, remark=size), self._draw_counts(entry, counts), members
+            return draw_section(
+                key, *elements, title=f"{short_name(entry.label)}: {progress}.", state=counts, classes="card"
+            )
+        (consumer,) = entry.consumers
+        has_wait = options.shows_ack_wait and consumer.ack != "none" and consumer.reported_at >= 0
+        aside = boxes.text(
+            f"{key}/aside", f"ack wait {format_interval(consumer.ack_wait)}" * has_wait, parts.COUNT
+        )
+        return draw_section(
+            key,
+            headed(parts.title(key, entry.label, "consumer"), aside),
+            *list_remarks(key, list_settings(consumer)),
+            self._draw_states(entry) if entry.has_dots else None,
+            self._draw_counts(entry, counts),
+            title=f"Consumer {short_name(entry.label)}: {progress}.",
+            state=counts,
+            opens=["acks", self.stream.name, entry.label],
+        )
+
+    def _draw_states(self, entry: ConsumerRow) -> Element | None:
+        """Return a consumer's dots or, while its stream is busy, a chart of its pending messages."""
+        if self.row.rate:
+            points = self.row.channel.backlogs.get(entry.label, [])
+            chart = boxes.pad(parts.sparkline(f"{entry.key}/chart", points, "flight", _HEIGHT - 10), top=5)
+            return behind(at_least(chart, _HEIGHT), lambda _: [], f"port/{entry.key}")
+
+        def draw(at: Frame) -> Iterator[Mark]:
+            for i, seq in enumerate(self.sequences):
+                yield self._draw_message(entry.consumers[0], seq, self._locate(at, i))
+            yield from self._draw_gaps(entry.key, at)
+
+        # A live row keeps the room for dots while its stream is empty, so that it does not jump.
+        return (
+            self.canvas.reserve(_HEIGHT, draw, f"port/{entry.key}")
+            if self.sequences or self.state.mode == "live"
+            else None
+        )
+
+    def _draw_counts(self, entry: ConsumerRow, counts: dict[str, str]) -> Element:
+        """Return a consumer's counts, which also explain the colours of its dots."""
+        state, consumer = self.state, entry.consumers[0]
+        has_acks = any(each.ack != "none" for each in entry.consumers)
+        entries = [
+            (COLOURS[words], f"{n} {words}") for words, n in counts.items() if has_acks or words == "pending"
+        ]
+        if counts["ack pending"] == "0" and (state.mode == "paused" or not entry.has_dots):
+            del entries[:-1]
+        statuses = [find_drawn_status(state, consumer, seq) for seq in self.sequences if entry.has_dots]
+        drawn = {each.words for each in statuses}
+        if "due again" in drawn and "ack pending" not in drawn:  # the count includes those dots
+            entries = [("retry" if colour == "flight" else colour, text) for colour, text in entries]
+        is_steady = self.canvas.plan.options.has_controls and entry.has_dots
+        if is_steady or drawn & {"acked", "done", "delivered"}:
+            entries.insert(
+                0, ("done", "delivered" if not has_acks else "done" if "done" in drawn else "acked")
+            )
+        tally = parts.tally(f"{entry.key}/key", entries + list_exceptions(statuses, state.now))
+        tally = delay(tally, find_latest_trip(state, self.row, entry.names))
+        # A running shop has room for the rarer entries, so that nothing moves when one appears.
+        return lambda available: at_least(tally, is_steady * (36 if available > 250 else 55))(available)
+
+    def _draw_message(self, consumer: Consumer, seq: int, at: tuple[float, float]) -> Mark:
+        """Return the dot of a message at a consumer, with its timer; a dash if it is not for that one."""
+        state, channel, (x, y) = self.state, self.row.channel, at
+        status, number = find_drawn_status(state, consumer, seq), channel.find_number(seq)
+        key, message = f"msg/consumer/{consumer.key}/{seq}", name_message(self.canvas.plan.options, number)
+        if not status.words and is_excluded(state, consumer, seq):
+            title = f"This consumer's filter or start excludes {message}."
+            return path(f"{key}/none", f"M{px(x - 4)} {px(y)}H{px(x + 4)}", "edge ink3", 1.5, title=title)
+        if not status.words:
+            title = f"natslab does not know whether {message} is for this consumer."
+            return label(f"{key}/unknown", x, y + 4, "?", "t12 ink3 middle", title=title)
+        cell, colour, title = consumer.cells.get(seq), status.colour, status.describe(message, consumer)
+        ack = (
+            f"ack/{consumer.key}/{seq}/{cell.acked_attempt}"
+            if cell and cell.acked_attempt and not status.span
+            else ""
+        )
+        if ack in state.trips and state.mode == "live" and state.now - state.trips[ack].t < STREAM_LEG_TIME:
+            colour, ack = "flight", ""  # its ack is still seen travelling
+        sign, arrival = str(number or ""), channel.arrivals.get(seq, "")
+        dot = draw_dot(key, at, sign, colour, title, f"{consumer.stream} {seq}", arrival, ack)
+        if status.span and len(sign) < 3:  # a stretched dot has no ring
+            draw_timer(ring := Pen(key), 0, 0, parts.DOT_RADIUS, colour, status.span)
+            dot.marks += ring.marks
+        return dot

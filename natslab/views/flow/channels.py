@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from natslab._util.subjects import covers, overlaps
 from natslab.tape.observations.context import remember
 from natslab.views._accounts import client_account, reaches, stream_account
@@ -49,17 +47,23 @@ def unquote_wildcards(pattern: str) -> str:
     return ".".join(token[1] if token in ("'*'", "'>'") else token for token in pattern.split("."))
 
 
-def format_sent(pattern: str) -> str:
-    """Return a pattern of published subjects with "…" for each wildcard, which nobody has published to."""
-    text = ".".join("…" if token in ("*", ">") else token for token in pattern.split("."))
-    return re.sub(r"…(\.…)+", "…", text)
+def _list_filters(state: State, subject: str) -> list[str]:
+    """Return the view's filters that are tokens of a subject. Merging must not lose them."""
+    return [token for token in subject.split(".") if token in state.of] if state.of else []
 
 
-def find_family(subjects: list[str]) -> list[str]:
-    """Return the largest group of subjects with the same first token."""
-    families: dict[str, list[str]] = {}
+def absorbs(state: State, pattern: str, subject: str) -> bool:
+    """Return whether a subject's messages can be counted under a pattern."""
+    return covers(pattern, subject) and _list_filters(state, pattern) == _list_filters(state, subject)
+
+
+def find_family(state: State, subjects: list[str]) -> list[str]:
+    """Return the largest group of subjects with the same first token, and the same filters in each place."""
+    families: dict[object, list[str]] = {}
     for subject in subjects:
-        families.setdefault(subject.partition(".")[0], []).append(subject)
+        first, *rest = subject.split(".")
+        places = tuple((i, token) for i, token in enumerate(rest) if token in state.of)
+        families.setdefault((first, places, len(rest) * bool(places)), []).append(subject)
     return max(families.values(), key=len, default=[])
 
 
@@ -93,7 +97,7 @@ def find_subject(state: State, account: str, subject: str) -> str:
     if (key := _name_subject(state, account, subject)) in state.channels:
         return key
     subjects = ((k, c) for k, c in state.channels.items() if c.kind == "subject" and k != OTHERS)
-    return next((k for k, c in subjects if c.account == account and covers(c.name, subject)), "")
+    return next((k for k, c in subjects if c.account == account and absorbs(state, c.name, subject)), "")
 
 
 def ensure_subject(state: State, client: str, subject: str) -> str:
@@ -111,7 +115,7 @@ def _add_subject(state: State, account: str, subject: str) -> str:
     subjects = {k: c for k, c in state.channels.items() if c.kind == "subject" and k != OTHERS}
     own = {c.name: k for k, c in subjects.items() if c.account == account}
     if len(subjects) >= MAX_SUBJECTS:
-        family = find_family([*own, subject])
+        family = find_family(state, [*own, subject])
         if len(family) > 2 and (pattern := generalize(family)) != ">":
             old, name = [own[each] for each in family if each in own], _name_subject(state, account, pattern)
             merged = merge_channels(_make_subject(state, account, pattern), [subjects[k] for k in old])

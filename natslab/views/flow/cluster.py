@@ -4,25 +4,28 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from itertools import combinations
+from itertools import combinations, islice
 
 from msgspec.structs import replace
 
 from natslab._util.text import format_int, pluralize
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Element, Frame
 from natslab.drawing.layout import Point
-from natslab.drawing.pen import Pen, circle, label, rect
+from natslab.drawing.pen import Pen, path, rect
 from natslab.drawing.scene import RECENTLY, Flight, Mark
 from natslab.drawing.shapes import cross, points_path, px
-from natslab.drawing.text import fit, short_name, text_width
-from natslab.views.flow.belt import draw_consumers
-from natslab.views.flow.boxes import draw_frame
-from natslab.views.flow.dots import PITCH, RADIUS, draw_dot, name_message
-from natslab.views.flow.layout import Plan
+from natslab.drawing.text import text_width
+from natslab.views import _parts as parts
+from natslab.views.flow.canvas import Canvas, behind, draw_frame
+from natslab.views.flow.dots import draw_dot, name_message
+from natslab.views.flow.model import HUB, Plan
 from natslab.views.flow.rows import describe_numbers
 from natslab.views.flow.state import State
 from natslab.views.raft import state as raft
 from natslab.views.raft.replicas import count_uncommitted, find_stored
 
+_LINK_LENGTH = 32.0
 _VOTE_TIME = 4.0  # seconds for which a vote is shown; the election itself takes milliseconds
 _SILENCE = 2.0  # seconds without a heartbeat after which a follower's timer is shown
 
@@ -37,53 +40,36 @@ def _find_shown_group(state: State, plan: Plan) -> raft.Group | None:
     return next((find_group(state, r.channel.name) for r in plan.rows if r.channel.kind == "stream"), None)
 
 
-def draw_cluster(state: State, plan: Plan) -> Iterator[Mark]:
-    """Yield the links, the servers' boxes with their messages, and their slots."""
-    group = _find_shown_group(state, plan)
-    links = Pen("servers")
-    links.add(
-        *(
-            _draw_link(state, plan, group, a, b)
-            for a, b in combinations(plan.replicas, 2)
-            if raft.find_wire(state.raft, a, b)
-        )
-    )
-    yield links.group()
-    if group and (text := describe_numbers(plan, state.channels[f"stream/{group.stream}"])):
-        yield label("numbers", plan.hub.x + 14, plan.hub.bottom + 14, text, "t11 ink3")
-    if card := plan.card:
-        box = card.box
-        yield rect("card", box.x + 6, box.y, box.w - 12, box.h, "edge line none", 13)
-        yield from draw_consumers(state, plan.options, card)
-    width, height = plan.options.server_slot
-    for name, box in plan.replicas.items():
-        yield _draw_server(state, plan, group, name)
-        if group:
-            yield from _draw_replica(state, plan, group, name)
-        if width:
-            yield rect(
-                f"slot/server/{name}",
-                box.right - width - 10,
-                box.y + (box.h - height) / 2,
-                width,
-                height,
-                "none",
-            )
+def draw_servers(canvas: Canvas) -> Element:
+    """Return the servers' cards, with room for the links between them."""
+    state, group = canvas.state, _find_shown_group(canvas.state, canvas.plan)
+    note = describe_numbers(canvas.plan.options, state.channels[f"stream/{group.stream}"]) if group else ""
+    cards = boxes.stack(*(_draw_server(canvas, group, name) for name in state.servers), gap=_LINK_LENGTH)
+    return boxes.stack(cards, boxes.pad(boxes.text("numbers", note, "t12 ink3"), 12), gap=0)
 
 
-def _route_link(plan: Plan, a: str, b: str) -> list[Point]:
+def draw_links(state: State, plan: Plan, frames: dict[str, Frame]) -> Mark:
+    """Return the links between the servers' cards."""
+    group, pen = _find_shown_group(state, plan), Pen(HUB)
+    pairs = (pair for pair in combinations(state.servers, 2) if raft.find_wire(state.raft, *pair))
+    pen.add(*(_draw_link(state, frames, group, a, b) for a, b in pairs))
+    return pen.group()
+
+
+def _route_link(frames: dict[str, Frame], a: str, b: str) -> list[Point]:
     """Return the points of the link from `a` to `b`, which goes around a server between them."""
-    p, q = plan.replicas[a], plan.replicas[b]
-    if p.y > q.y:
-        return _route_link(plan, b, a)[::-1]
-    if q.y - p.bottom < p.h:
-        return [(p.x + 40, p.bottom), (p.x + 40, q.y)]
-    return [(p.x, p.bottom - 14), (p.x - 18, p.bottom - 14), (p.x - 18, q.y + 14), (p.x, q.y + 14)]
+    p, q = frames[f"srv/{a}"], frames[f"srv/{b}"]
+    if p.top > q.top:
+        return _route_link(frames, b, a)[::-1]
+    if q.top - p.bottom < 2 * _LINK_LENGTH:
+        return [(p.left + 26, p.bottom), (p.left + 26, q.top)]
+    x = p.left - (18 if p.left > 100 else 6)  # in a narrow picture, the senders' lines are there
+    return [(p.left, p.bottom - 12), (x, p.bottom - 12), (x, q.top + 12), (p.left, q.top + 12)]
 
 
-def _draw_link(state: State, plan: Plan, group: raft.Group | None, a: str, b: str) -> Mark:
+def _draw_link(state: State, frames: dict[str, Frame], group: raft.Group | None, a: str, b: str) -> Mark:
     """Return a link, with its fault or a recent vote."""
-    pen, points = Pen(f"link/{raft.link_key(a, b)}"), _route_link(plan, a, b)
+    pen, points = Pen(f"link/{raft.link_key(a, b)}"), _route_link(frames, a, b)
     status, is_open = state.raft.wires[raft.link_key(a, b)].state, raft.can_talk(state.raft, a, b)
     is_cut, text = status in ("cut", "held"), "" if status == "open" else status
     colour = "dead" if is_cut else "line"
@@ -99,12 +85,14 @@ def _draw_link(state: State, plan: Plan, group: raft.Group | None, a: str, b: st
         if answer and answer.requested_at >= 0:
             colour, text = (
                 "retry",
-                {None: "vote for me?", True: f"voted for {election.candidate}", False: "vote refused"}[
-                    answer.ok
-                ],
+                {
+                    None: "vote for me?",
+                    True: f"voted for {election.candidate}" if len(election.candidate) < 9 else "voted",
+                    False: "vote refused",
+                }[answer.ok],
             )
     pen.path("line", points_path(points), f"edge {colour}", 2, dash="" if is_open else "3 4")
-    x, y = points[1][0], plan.replicas[a].bottom + 18
+    x, y = points[1][0], frames[f"srv/{a}"].bottom + _LINK_LENGTH / 2
     if is_cut:
         pen.circle("gap", x, y, 9, "fill ground")
         pen.path("cross", cross(x, y, 5), "edge dead round", 2.5)
@@ -127,73 +115,101 @@ def _find_timer_start(state: State, group: raft.Group, member: raft.Member) -> f
     return max(times) if max(times) >= 0 and state.now < max(times) + raft.TIMEOUT_MAX else None
 
 
-def _draw_server(state: State, plan: Plan, group: raft.Group | None, name: str) -> Mark:
-    """Return a server's box with its role and, while it hears no leader, its election timer."""
-    pen, box, is_up = Pen(f"srv/{name}"), plan.replicas[name], raft.is_up(state.raft, name)
-    member = group.members.get(name) if group else None
+def _draw_server(canvas: Canvas, group: raft.Group | None, name: str) -> Element:
+    """Return a server's card with its role, its messages and, while it has no leader, its election timer."""
+    state, key, slot = canvas.state, f"srv/{name}", canvas.plan.options.server_slot
+    member, is_up = group.members.get(name) if group else None, raft.is_up(state.raft, name)
     role = (member.role if member else "") if is_up else state.servers[name]
     if group and member and role == "leader" and member.term < group.term:
         role = "stale leader"
-    draw_frame(
-        pen, box, "retry" if role in ("candidate", "starting") else "flight" if is_up else "dead", not is_up
-    )
-    text = fit(name, 56, "t14 w6", 2)
-    pen.label("name", box.x + 14, box.y + 23, text, "t14 w6")
-    x, right = box.x + 24 + text_width(text, "t14 w6"), box.right - plan.options.server_slot[0] - 20
+    badge = boxes.text(f"{key}/role", role, "t12 ink2")
     if role == "leader" and group:
-        words = f"leader of {short_name(group.stream)}" if box.w > 300 else role
-        width = text_width(words, "t11 w6") + 10
-        pen.rect("badge", x, box.y + 9, width, 19, "fill ink", 9.5)
-        pen.label("leader", x + width / 2, box.y + 22.5, words, "t11 w6 ground middle")
-    else:
-        pen.label("role", x, box.y + 23, role, "t12 ink2")
+        text = boxes.text(f"{key}/leader", f"leader of {group.stream}", "t12 ground")
+        badge = boxes.panel(f"{key}/badge", text, "fill ink", padding=(8, 1), radius=9.5, hugs=True)
+    timer = None
     if group and member and is_up and (since := _find_timer_start(state, group, member)) is not None:
-        end, left = since + raft.TIMEOUT_MAX, right - 124
-        if left > x + text_width(role, "t12"):
-            pen.label("wait", left, box.y + 18, f"election within {math.ceil(end - state.now)} s", "t11")
-        bar = f"M{px(left + 2)} {px(box.y + (26 if box.w > 300 else 32))}H{px(right)}"
-        pen.path("track", bar, "edge odd round", 4)
-        pen.path("timer", bar, "edge retry round", 4, span=(round(since, 3), round(end, 3)))
-    return pen.group(f"{name}: {role or 'up'}.", opens=["raft", group.stream] if group else ["topology"])
+        timer = _draw_timer(key, state.now, (round(since, 3), round(since + raft.TIMEOUT_MAX, 3)))
+    heading = boxes.spread(
+        boxes.wrap(boxes.text(f"{key}/name", name, parts.NAME), badge, gap=8, line_gap=0), timer, 6
+    )
+    dots = canvas.reserve(
+        2 * parts.DOT_RADIUS + 8, lambda at: _draw_replica(canvas, group, name, at) if group else []
+    )
+    content = boxes.stack(heading, dots, gap=3)
+    if slot[0]:
+        content = boxes.row((content, None), (canvas.reserve_slot(f"server/{name}", slot), slot[0]))
+    colour = "retry" if role in ("candidate", "starting") else "flight" if is_up else "dead"
+    face = behind(boxes.pad(content, 12, 9, 10, 7), lambda at: draw_frame(key, at, colour, not is_up))
+    return boxes.group(
+        key, face, title=f"{name}: {role or 'up'}.", opens=["raft", group.stream] if group else ["topology"]
+    )
 
 
-def _draw_replica(state: State, plan: Plan, group: raft.Group, name: str) -> Iterator[Mark]:
+def _draw_timer(key: str, now: float, span: tuple[float, float]) -> Element:
+    """Return the seconds within which a server will start an election, underlined by a bar that fills."""
+
+    def draw_bar(at: Frame) -> list[Mark]:
+        d = f"M{px(at.left + 2)} {px(at.bottom + 1)}H{px(at.right - 2)}"
+        return [
+            path(f"{key}/track", d, "edge odd round", 3),
+            path(f"{key}/timer", d, "edge retry round", 3, span=span),
+        ]
+
+    text = boxes.text(f"{key}/wait", f"election within {math.ceil(span[1] - now)} s", "t12")
+    return boxes.limit(behind(text, draw_bar), 122)
+
+
+def _draw_replica(canvas: Canvas, group: raft.Group, name: str, at: Frame) -> Iterator[Mark]:
     """Yield the newest messages that a server holds, and a count of those that are not committed."""
-    box, channel = plan.replicas[name], state.channels[f"stream/{group.stream}"]
-    room, x, y = int((box.w - plan.options.server_slot[0] - 24) // PITCH), box.x + 27, box.y + 53
+    state, channel = canvas.state, canvas.state.channels[f"stream/{group.stream}"]
     is_late = any(entry.late and entry.done < 0 for entry in group.entries.values())
     uncommitted = count_uncommitted(group, name) if is_late else 0
-    stored = find_stored(replace(state.raft, now=state.now), group, name)
+    # Several entries may be attempts to send the same message of the application.
+    text = (
+        f"{pluralize(uncommitted, 'try', 'tries')} pending"
+        if channel.numbers
+        else f"{uncommitted} uncommitted"
+    )
+    pill = text_width(text, "t12") + 16 if uncommitted else 0
+    stored, x = find_stored(replace(state.raft, now=state.now), group, name), at.left
     sequences: list[int] = []
+    width = parts.dot_width(
+        "0" * len(str(max(channel.numbers.values(), default=stored.last if stored else 0)))
+    )
     if stored and (stream := state.ledger.streams.get(group.stream)):
         newest = range(stored.last, max(stored.first - 1, stored.last - 100), -1)
         is_complete = stored.last < stream.last and stored.messages == stored.last - stored.first + 1
-        sequences = [seq for seq in newest if is_complete or stream.surely_holds(seq)]
-    for seq in reversed(sequences[: max(0, room - 4 * bool(uncommitted))]):
+        held = (seq for seq in newest if is_complete or stream.surely_holds(seq))
+        sequences = list(islice(held, max(0, int((at.right - at.left - pill + 3) // (width + 3)))))
+    for seq in reversed(sequences):
         number, key = channel.find_number(seq), f"msg/{group.stream}/{seq}@{name}"
-        title = f"{name_message(plan.options, number)} is stored at sequence {format_int(seq)}."
-        dot = draw_dot(
-            key, (x, y), number, "stored", title, f"{group.stream} {seq}", channel.arrivals.get(seq, "")
-        )
+        title = f"{name_message(canvas.plan.options, number)} is stored at sequence {format_int(seq)}."
+        place, arrival = (x + width / 2, at.y), channel.arrivals.get(seq, "")
+        dot = draw_dot(key, place, str(number or ""), "stored", title, f"{group.stream} {seq}", arrival)
         if seq in channel.copies:
-            dot.marks.append(circle(f"{key}/copy", 0, 0, RADIUS, "edge retry", 3))
+            dot.marks.append(
+                rect(
+                    f"{key}/copy",
+                    -width / 2,
+                    -parts.DOT_RADIUS,
+                    width,
+                    2 * parts.DOT_RADIUS,
+                    "edge retry",
+                    parts.DOT_RADIUS,
+                    width=3,
+                )
+            )
             dot.title += " It is a duplicate."
-        dot.opacity, x = 1 if raft.is_up(state.raft, name) else 0.5, x + PITCH
+        dot.opacity, x = 1 if raft.is_up(state.raft, name) else 0.5, x + width + 3
         yield dot
     if uncommitted:
-        # Several entries may be attempts to send the same message of the application.
-        text = (
-            f"{pluralize(uncommitted, 'try', 'tries')} pending"
-            if channel.numbers
-            else f"{uncommitted} uncommitted"
-        )
         pen = Pen(f"msg/uncommitted/{name}")
-        pen.rect("pill", x - 13, y - 13, 4 * PITCH - 4, 26, "edge retry dash base-ground", 13, width=1.5)
-        pen.label("n", x + 1.5 * PITCH, y + 4, text, "t11 middle")
+        pen.rect("pill", x, at.y - 13, pill, 26, "edge retry dash base-ground", 13, width=1.5)
+        pen.label("n", x + pill / 2, at.y + 4, text, "t12 middle")
         yield pen.group(f"These are in the log of {name}, but no majority has confirmed them.")
 
 
-def draw_raft_flights(state: State, plan: Plan) -> Iterator[Flight]:
+def draw_raft_flights(state: State, plan: Plan, frames: dict[str, Frame]) -> Iterator[Flight]:
     """Yield small dots for the entries and votes that have just crossed the links."""
     group = _find_shown_group(state, plan)
     sends = [(trip.t, key) for key, trip in state.trips.items() if trip.kind == "send"]
@@ -203,9 +219,9 @@ def draw_raft_flights(state: State, plan: Plan) -> Iterator[Flight]:
             (is_vote or m.entries)
             and m.arrives_at >= 0
             and state.now - m.t < RECENTLY
-            and {m.a, m.b} <= plan.replicas.keys()
+            and {m.a, m.b} <= state.servers.keys()
         ):
-            points = _route_link(plan, m.a, m.b)
+            points = _route_link(frames, m.a, m.b)
             cause = "" if is_vote else next((key for t, key in reversed(sends) if t <= m.t), "")
             colour = {"vote": "retry", "voted": "done" if m.ok else "dead"}.get(m.what, "flight")
             yield Flight(

@@ -1,33 +1,30 @@
-"""Choose the consumers and messages that a stream's row shows, and describe each consumer's progress."""
+"""Choose the consumers and messages that a stream's row shows."""
 
 from __future__ import annotations
 
 import heapq
 from itertools import chain, islice, zip_longest
 
-from natslab._util.text import format_interval
+from natslab._util.text import pluralize
 from natslab.tape.ledger.records import Consumer
 from natslab.tape.ledger.stream import Stream
-from natslab.views._consumer_rows import (
-    COLOURS,
-    LEGEND_LINE,
-    Status,
-    count_progress,
-    find_status,
-    list_consumers,
-    list_exceptions,
-    wrap_legend,
-)
-from natslab.views.flow.layout import SMALL_LINE, Box, ConsumerRow, Row
-from natslab.views.flow.state import Channel, Options, State
+from natslab.views._consumer_rows import Status, find_status, list_consumers
+from natslab.views._families import group_by_family
+from natslab.views.flow.model import ConsumerRow
+from natslab.views.flow.state import Channel, State
 
 _MAX_SCANNED = 300  # sequences that are searched for stored messages
-_MIN_SHARED_LINE = 220  # width in which a consumer's name and its ack wait fit side by side
+_MIN_FAMILY = 3
 
 
 def find_consumers(state: State, channel: Channel) -> dict[str, Consumer | None]:
     """Return a stream's consumers by name, followed by None for each deleted one that has delivered."""
-    live = {each.name: each for each in list_consumers(state, channel.name)}
+    chosen = channel.selected_consumers
+    live = {
+        each.name: each
+        for each in list_consumers(state, channel.name)
+        if chosen is None or each.name in chosen
+    }
     used = (name for edge in channel.receivers.values() for name, count in edge.consumers.items() if count)
     return {**live, **{name: None for name in used if name not in live}}
 
@@ -44,76 +41,42 @@ def find_drawn_status(state: State, consumer: Consumer, seq: int) -> Status:
     return find_status(state, consumer, seq, bool(last and holder and holder.left >= last.t))
 
 
-def add_consumers(state: State, row: Row, limit: int, options: Options, spare_lines: int = 0) -> None:
-    """Choose a stream's dots, and extend its row by at most `limit` rows of consumers.
+def list_consumer_rows(state: State, channel: Channel, limit: int) -> list[ConsumerRow]:
+    """Return at most `limit` rows for a stream's consumers; a family, or all the rest, may share one."""
+    by_name, stream = find_consumers(state, channel), channel.name
+    groups = {name: [name] for name in by_name}
+    if len(groups) > limit:
+        singled = [name for name, each in by_name.items() if name in state.of or (each and each.repeats)]
+        groups = {name: [name] for name in singled}
+        groups |= group_by_family((name for name in by_name if name not in groups), _MIN_FAMILY)
 
-    The legend below a consumer's dots has room for `spare_lines` further lines, so that its height is steady.
-    """
-    name = row.channel.name
-    if (stream := state.ledger.streams.get(name)) is None:
-        return
-    by_name = find_consumers(state, row.channel)
-    shown = _choose_names(state, by_name, limit if len(by_name) <= limit else limit - 1)
-    if row.has_belt:
-        drawn = [consumer for each in shown if (consumer := by_name[each])]
-        row.sequences, row.newer = _choose_sequences(stream, drawn, row.slots)
-    groups = [[each] for each in shown] + [[each for each in by_name if each not in shown]]
-    for names in filter(None, groups):
-        consumer = by_name[names[0]] if len(names) == 1 else None
-        key = f"consumer/{name}/{names[0]}" if len(names) == 1 else f"consumers/{name}"
-        entry = ConsumerRow(key, names, consumer, Box(row.box.x, row.box.bottom - 3, row.box.w, 0))
-        if options.shows_ack_wait and consumer and consumer.ack != "none" and consumer.reported_at >= 0:
-            entry.aside = f"ack wait {format_interval(consumer.ack_wait)}"
-        _size_row(state, row, entry, [each for n in names if (each := by_name[n])], spare_lines)
-        row.consumers.append(entry)
-        row.box.h += entry.box.h
-
-
-def _choose_names(state: State, by_name: dict[str, Consumer | None], count: int) -> list[str]:
-    """Return the consumers that get a row each, in their order: preferably those that have redelivered."""
-
-    def rank(name: str) -> tuple[bool, ...]:
-        consumer = by_name[name]
-        activity = (consumer.repeats > 0, consumer.dseq > 0) if consumer else ()
-        return name in state.of, *activity  # among equals, the newest wins
-
-    chosen = set(sorted(by_name, key=rank)[max(0, len(by_name) - count) :])
-    return [name for name in by_name if name in chosen]
-
-
-def _size_row(
-    state: State, row: Row, entry: ConsumerRow, consumers: list[Consumer], spare_lines: int
-) -> None:
-    """Give a consumer's row its texts and its height."""
-    box, consumer, width = entry.box, entry.consumer, row.text_width
-    # A live row keeps the room for dots while its stream is empty, so that it does not jump.
-    entry.has_dots = bool(consumer and row.has_belt and (row.sequences or state.mode == "live"))
-    entry.remarks = _list_remarks(consumer) if consumer else ["deleted"] * (not consumers)
-    if entry.aside and width < _MIN_SHARED_LINE:
-        entry.remarks, entry.aside = [*entry.remarks, entry.aside], ""
-    counts = count_progress(state, consumers) if consumers else {}
-    if consumer and consumer.ack == "none":
-        del counts["ack pending"]
-    entries = [(COLOURS[words], f"{count} {words}") for words, count in counts.items()]
-    if consumer and entry.has_dots:
-        statuses = [find_drawn_status(state, consumer, seq) for seq in row.sequences]
-        drawn = {each.words for each in statuses}
-        if "due again" in drawn and "ack pending" not in drawn:  # the count includes those dots
-            entries = [("retry" if colour == "flight" else colour, text) for colour, text in entries]
-        entries.insert(
-            0, ("done", "delivered" if consumer.ack == "none" else "done" if "done" in drawn else "acked")
+    def rank(label: str) -> tuple[int, ...]:
+        consumers = [each for name in groups[label] if (each := by_name[name])]
+        behind = sum(map(state.ledger.count_undelivered, consumers)).bit_length() // 3  # coarse, so rows stay
+        activity = (
+            any(each.repeats for each in consumers),
+            len(consumers),
+            behind,
+            any(c.dseq for c in consumers),
         )
-        steady = len(wrap_legend(entries, width))
-        entry.legend = wrap_legend(entries + list_exceptions(statuses, state.now), width)
-        box.port = 40 + SMALL_LINE * len(entry.remarks)
-        box.h = box.port + 24 + LEGEND_LINE * max(len(entry.legend), steady + spare_lines)
-    else:
-        entry.legend = wrap_legend(entries, width)
-        box.h = 25 + SMALL_LINE * len(entry.remarks) + LEGEND_LINE * len(entry.legend)
-        box.port = box.h / 2
+        return label in state.of, *activity  # among equals, the newest wins
+
+    shown = sorted(groups, key=rank)[len(groups) - limit + 1 :] if len(groups) > limit else list(groups)
+    rows = [(label, names) for label, names in groups.items() if label in shown]
+    if rest := [name for label, names in groups.items() if label not in shown for name in names]:
+        rows.append((pluralize(len(rest), "more consumer" if rows else "consumer"), rest))
+    return [
+        ConsumerRow(
+            f"consumers/{stream}" if names is rest else f"consumer{'s' * (len(names) > 1)}/{stream}/{label}",
+            label,
+            names,
+            [each for name in names if (each := by_name[name])],
+        )
+        for label, names in rows
+    ]
 
 
-def _list_remarks(consumer: Consumer) -> list[str]:
+def list_settings(consumer: Consumer) -> list[str]:
     """Return the lines about the settings that change what a consumer delivers."""
     settings = ["paused"] * consumer.paused + ["push"] * consumer.push
     settings += [f"ack {consumer.ack}"] * (consumer.ack in ("none", "all"))
@@ -138,11 +101,17 @@ def _rank_sequences(stream: Stream, consumer: Consumer | None, room: int) -> lis
     return [*islice(chain(unacked, islice(ahead, 1), islice(behind, 1), ahead, behind), room)]
 
 
-def _choose_sequences(stream: Stream, consumers: list[Consumer], room: int) -> tuple[list[int], int]:
-    """Return the sequences to draw, oldest first, and how many newer ones are left out."""
+def choose_sequences(
+    stream: Stream, consumers: list[Consumer], room: int, topic: int
+) -> tuple[list[int], int]:
+    """Return the sequences to draw, with `topic` unless it is 0, and how many newer ones are left out."""
     rankings = [_rank_sequences(stream, each, room) for each in consumers]
     # If filters leave room, the stream's newest messages fill it.
-    candidates = chain(*zip_longest(*rankings), _rank_sequences(stream, None, room))
+    candidates = chain(
+        [topic * (stream.surely_holds(topic) or (topic <= stream.last and not stream.holds(topic)))],
+        *zip_longest(*rankings),
+        _rank_sequences(stream, None, room),
+    )
     ranked = [*dict.fromkeys(filter(None, candidates))][:room]
     if len(ranked) == room and stream.within(max(ranked) + 1, stream.last):
         ranked.pop()  # the count of the newer ones takes its place

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from natslab._util.text import join_names, pluralize
+from natslab._util.text import join_names, pluralize, spell_number
 from natslab.drawing.text import short_name
 from natslab.tape.observations.observation import is_user
-from natslab.views.flow.channels import format_sent
 from natslab.views.flow.dots import name_message
-from natslab.views.flow.names import shorten_for_sentence
+from natslab.views.flow.model import LONG_NAME
 from natslab.views.flow.state import NEW_SCENE, Channel, Edge, Options
 
 _TOGETHER = 2.0  # seconds within which channels are equally recent, so that busy ones do not take turns
@@ -55,11 +54,38 @@ def _list_clients(sides: Iterable[dict[str, Edge]]) -> list[str]:
 def _join(names: list[str], room: int = _MAX_LIST, rest: str = "") -> str:
     """Return a list of names or, if that is long, the first and `rest`, by default the others' number."""
     if "" in names:
-        return f"{shorten_for_sentence(names[0]) or 'some clients'} and others"
-    text = join_names(map(shorten_for_sentence, names[:9]))
+        return f"{short_name(names[0]) or 'some clients'} and others"
+    text = join_names(map(short_name, names[:9]))
     if len(names) < 3 or (len(text) <= room and len(names) <= 9):
         return text
-    return f"{shorten_for_sentence(names[0])} and {rest or pluralize(len(names) - 1, 'other')}"
+    return f"{short_name(names[0])} and {rest or pluralize(len(names) - 1, 'other')}"
+
+
+def summarize_exchange(options: Options, channels: list[Channel]) -> str:
+    """Return a headline for a picture of the exchange, which counts its clients; "" if it cannot."""
+    first, origins = channels[0], set(_list_origins(channels[0]))
+    senders = _list_clients(
+        {n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels
+    )
+    receivers = _list_clients(
+        {n: e for n, e in c.receivers.items() if c.kind == "stream" or origins & e.origins.keys()}
+        for c in channels
+    )
+    if (
+        not senders
+        or "" in (*senders, *receivers)
+        or first.is_bucket
+        or (first.kind == "subject" and not receivers)
+    ):
+        return ""
+    start = "One client" if len(senders) == 1 else pluralize(len(senders), "client")
+    if first.kind == "stream":
+        place = short_name(first.label) if len(first.label) <= LONG_NAME else "a stream"
+        reading = f", and {spell_number(len(receivers))} read from it" * bool(receivers)
+        return f"{start} published to {place}{reading}."
+    noun = "request" if all(c.requests == c.sent for c in channels) else options.noun
+    what = f"{noun}s" if sum(c.sent for c in channels) > 1 else name_message(Options(noun), 0)
+    return f"{start} sent {what} to {pluralize(len(receivers), 'receiver')}."
 
 
 def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, str]:
@@ -74,12 +100,10 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
         options = Options("request")
     elif "you" in senders:
         options = Options()  # a typed message is not an order
-    subjects = list(
-        dict.fromkeys("other subjects" if c.name == ">" else format_sent(c.name) for c in channels)
-    )
+    subjects = list(dict.fromkeys("other subjects" if c.name == ">" else c.name for c in channels))
     if not senders:
         headline = f"{_join(_list_clients([first.receivers]))} received from {_join(subjects)}"
-        return _end_sentence(headline), "natslab did not see the sender."
+        return f"{headline}.", "natslab did not see the sender."
     receivers = _list_clients(
         {n: e for n, e in c.receivers.items() if origins & e.origins.keys()} for c in channels
     )
@@ -92,12 +116,8 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     headline += f" to {_join(receivers)}" * bool(receivers)
     place = _join(subjects, 2 * _MAX_LIST, "others")  # a count would leave out those of a moment earlier
     if len(headline) + len(place) < _MAX_HEADLINE:
-        return _end_sentence(f"{headline} on {place}"), ""
-    return f"{headline}.", _end_sentence(f"The {'subjects were' if subjects[1:] else 'subject was'} {place}")
-
-
-def _end_sentence(text: str) -> str:
-    return text if text.endswith("…") else f"{text}."
+        return f"{headline} on {place}.", ""
+    return f"{headline}.", f"The {'subjects were' if subjects[1:] else 'subject was'} {place}."
 
 
 def _describe_storage(channel: Channel) -> tuple[str, str]:

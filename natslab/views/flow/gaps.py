@@ -15,7 +15,12 @@ def has_unknown_sender(state: State, channel: Channel) -> bool:
     if channel.kind == "subject":
         return not channel.senders
     stream = state.ledger.streams.get(channel.name)
-    return bool(stream and stream.messages > channel.sent and not (channel.origin or state.since))
+    return bool(
+        stream
+        and stream.messages > channel.sent
+        and not (channel.origin or state.since)
+        and channel.selected_consumers is None
+    )
 
 
 def describe_removals(stream: Stream) -> str:

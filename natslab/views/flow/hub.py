@@ -2,164 +2,167 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.layout import Point
-from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import Mark
+from natslab.drawing import boxes
+from natslab.drawing.boxes import Block, Element, Frame
+from natslab.drawing.pen import Pen, path
+from natslab.drawing.scene import Group, Mark
 from natslab.drawing.shapes import px
-from natslab.drawing.text import fit, short_name, text_width
-from natslab.views._consumer_rows import draw_heading
+from natslab.drawing.text import short_name
+from natslab.views import _parts as parts
 from natslab.views._contract import describe_outage
-from natslab.views.flow.belt import draw_belt, draw_consumers, find_latest_trip
-from natslab.views.flow.boxes import draw_frame, fit_subject
-from natslab.views.flow.channels import OTHERS, format_sent, unquote_wildcards
-from natslab.views.flow.dots import draw_dot, name_message
-from natslab.views.flow.layout import LINE, SMALL_LINE, Box, Plan, Row
-from natslab.views.flow.plan import format_total, list_faults
-from natslab.views.flow.rows import MAX_TRUNKS, TRUNK_PITCH
-from natslab.views.flow.state import Message, Options, State
+from natslab.views.flow.belt import Belt, draw_rate, draw_section, find_latest_trip
+from natslab.views.flow.canvas import Canvas, at_least, behind, delay, draw_frame, headed, list_remarks
+from natslab.views.flow.channels import OTHERS, unquote_wildcards
+from natslab.views.flow.labels import format_total
+from natslab.views.flow.model import HUB, LONG_NAME, Row
+from natslab.views.flow.outages import list_faults
+from natslab.views.flow.rows import join_subjects
+
+MARGIN = 8  # between the servers' box and a row
+MAX_TRUNKS, TRUNK_PITCH = 3, 5  # copies that get arrows from their origins, and the room for each
+_MAX_NAMED_SERVERS = 3  # in the heading of a live system
+_MAX_CARDS = 12  # of the servers in a box without rows
 
 
-def locate_drop(plan: Plan, row: Row) -> Point:
-    """Return where a row's dropped messages come to rest."""
-    if plan.has_lanes:
-        return plan.hub.right + (96 if plan.hub.w > 200 else 48), row.drop_y
-    return plan.hub.right - 30, plan.hub.bottom + 28
-
-
-def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
-    """Yield the servers' box, its rows, and the latest dropped messages."""
-    pen, hub, is_down = Pen("servers"), plan.hub, bool(describe_outage(state))
-    draw_frame(pen, hub, "dead" if is_down else "flight", is_down)
-    name = pluralize(len(state.servers), "server") if len(state.servers) > 1 else "nats-server"
-    if plan.names_servers and not plan.server_cards:
+def draw_hub(canvas: Canvas, rows: Element, key: str = HUB, indent: float = MARGIN) -> Element:
+    """Return the servers' box around `rows`. A further box, with another `key`, repeats no fault."""
+    state, plan, count = canvas.state, canvas.plan, len(canvas.state.servers)
+    name, is_down = pluralize(count, "server") if count > 1 else "nats-server", bool(describe_outage(state))
+    has_cards = not plan.rows and 0 < count <= _MAX_CARDS and not (count == 1 and plan.receivers)
+    is_named = plan.options.is_live_system and 1 < count <= _MAX_NAMED_SERVERS and not has_cards
+    if is_named:
         names = (each if status == "up" else f"{each} ({status})" for each, status in state.servers.items())
         name = f"servers {', '.join(names)}"
-    pen.label("name", hub.x + 12, hub.y + 20, fit(name, hub.w - 24, "t12"), "t12 ink2")
-    for server, box in plan.server_cards.items():
-        _draw_card(pen, server, state.servers[server], box)
-    if plan.omitted:
-        text, title = f"{plan.omitted} older not shown", "To see a stream or subject: %natslab view flow NAME"
-        pen.label("omitted", hub.x + 12, hub.y + 36, text, "t11 ink2", title=title)
-    for i, fault in enumerate(reversed(list_faults(state, only_links=plan.names_servers))):
-        y = hub.bottom - 10 - LINE * i
-        pen.circle(f"fault/{i}/sign", hub.x + 16, y - 4, 4, "fill dead")
-        pen.label(f"fault/{i}", hub.x + 26, y, fault, "t11", max_width=hub.w - 30)
-    yield pen.group(f"The lab has {pluralize(len(state.servers), 'server')}.", opens=["topology"])
-    for row in plan.rows:
-        if row.channel.kind == "subject":
-            yield _draw_subject(plan.options, row)
-        else:
-            yield from _draw_stream(state, plan, row)
-    yield from _draw_copies(plan)
-    drops = [(row, row.channel.last_dropped) for row in plan.rows if row.channel.last_dropped]
-    if plan.has_lanes:
-        for row, message in drops:
-            channel, x = row.channel, locate_drop(plan, row)[0] + 18
-            total = format_total(state, channel.dropped, channel.is_sampled or channel.is_partial)
-            text, room, key = f"{total} to nobody", state.width - x - 2, f"dropped/{row.key}"
-            yield label(key, x, row.drop_y + 4, text, "t11", max_width=room, after=f"drop/{message.id}")
-            yield _draw_dropped(plan, f"msg/dropped/{row.key}", row, message)
-    elif drops:
-        row, message = max(drops, key=lambda drop: drop[1].t)
-        (x, y), total = locate_drop(plan, row), format_total(state, sum(r.channel.dropped for r in plan.rows))
-        yield label(
-            "dropped", x - 22, y + 4, f"{total} dropped, last:", "t12 end", after=f"drop/{message.id}"
-        )
-        yield _draw_dropped(plan, "msg/dropped", row, message)
+    omitted = f"{len(plan.omitted)} older not shown" * bool(plan.omitted and key == HUB)
+    head = boxes.spread(
+        boxes.text(f"{key}/name", name, "t12 ink2"), boxes.text(f"{key}/omitted", omitted, "t12 ink3")
+    )
+    faults = list_faults(state, only_links=has_cards or is_named) * (key == HUB)
+    top = boxes.stack(head, parts.tally(f"{key}/fault", (("dead", fault) for fault in faults)), gap=0)
+    if has_cards:
+        rows = boxes.columns(*(_draw_server(*server) for server in state.servers.items()), min_width=90)
+
+    def draw(at: Frame) -> list[Mark]:
+        marks = draw_frame(key, at, "dead" if is_down else "flight", is_down)
+        return [
+            Group(
+                key=key, marks=marks, title=f"The lab has {pluralize(count, 'server')}.", opens=["topology"]
+            )
+        ]
+
+    content = boxes.pad(boxes.stack(boxes.pad(top, 4), rows), indent, 6, MARGIN, MARGIN)
+    return behind(at_least(content, 60), draw, key)
 
 
-def _draw_card(pen: Pen, name: str, status: str, box: Box) -> None:
-    """Draw a server's name and state in a card, which is dashed unless the server is up."""
-    colour = "line" if status == "up" else "retry dash" if status == "starting" else "dead dash"
-    x, room = box.x + box.w / 2, box.w - 6
-    pen.rect(f"{name}/card", box.x, box.y, box.w, box.h, f"edge {colour} base-ground", 10, width=1.5)
-    pen.label(f"{name}/name", x, box.y + 21, fit(name, room, "t14 w6", 2), "t14 w6 middle")
-    pen.label(f"{name}/status", x, box.y + 37, status, "t11 ink2 middle", max_width=room)
+def _draw_server(name: str, status: str) -> Element:
+    """Return a server's name and state in a card, which is dashed unless the server is up."""
+    key, colour = (
+        f"{HUB}/{name}",
+        "line" if status == "up" else "retry dash" if status == "starting" else "dead dash",
+    )
+    texts = (
+        boxes.text(f"{key}/name", name, parts.NAME, "middle"),
+        boxes.text(f"{key}/status", status, "t12 ink2", "middle"),
+    )
+    card = boxes.panel(
+        f"{key}/card", boxes.stack(*texts, gap=0), f"edge {colour} base-ground", padding=(6, 7)
+    )
+    return boxes.group(key, card, opens=["topology"])
 
 
-def _draw_copies(plan: Plan) -> Iterator[Mark]:
+def list_copies(rows: Sequence[Row]) -> list[tuple[Row, list[Row]]]:
+    """Return the mirrors and streams with sources that get arrows, each with its origins among the rows."""
+    streams = {row.channel.name: row for row in rows if row.channel.kind == "stream"}
+    copies = (
+        (row, [streams[n] for n in dict.fromkeys(row.channel.origins) if n in streams])
+        for row in streams.values()
+    )
+    return [(copy, origins) for copy, origins in copies if origins][:MAX_TRUNKS]
+
+
+def draw_copies(canvas: Canvas, frames: dict[str, Frame]) -> Iterator[Mark]:
     """Yield an arrow from each drawn stream to those that mirror it, or have it as a source."""
-    rows = {row.channel.name: row for row in plan.rows if row.channel.kind == "stream"}
-    copies = [row for row in rows.values() if rows.keys() & row.channel.origins]
-    for i, copy in enumerate(copies[:MAX_TRUNKS]):  # each has its own trunk, or their origins would mix
-        x, y1 = copy.box.x + copy.indent, copy.box.y + 14
-        trunk = px(x - 12 - TRUNK_PITCH * i)
-        for origin in (rows[name] for name in dict.fromkeys(copy.channel.origins) if name in rows):
-            pen, y0 = Pen(f"copy/{origin.key}/{copy.key}"), origin.box.y + 32 - 4 * i
+    for i, (copy, origins) in enumerate(list_copies(canvas.plan.rows)):
+        x, y1 = frames[copy.key].left, frames[copy.key].top + 12
+        trunk = px(x - 12 - TRUNK_PITCH * i)  # each has its own, or their origins would mix
+        for origin in origins:
+            pen, y0 = Pen(f"copy/{origin.key}/{copy.key}"), frames[origin.key].top + 26 - 3 * i
             pen.path("way", f"M{px(x)} {px(y0)}H{trunk}V{px(y1)}H{px(x - 7)}", "edge ink2 round", 1.5)
             pen.path("head", f"M{px(x)} {px(y1)}L{px(x - 7)} {px(y1 - 4)}V{px(y1 + 4)}Z", "fill ink2")
             title = f"{short_name(copy.channel.label)} copies from {short_name(origin.channel.label)}."
             yield pen.group(title, light=[origin.key, copy.key], opens=["mirrors"])
 
 
-def _draw_dropped(plan: Plan, key: str, row: Row, message: Message) -> Mark:
-    title = f"{name_message(plan.options, message.number)} on {short_name(message.subject)} reached nobody."
-    at, sign = locate_drop(plan, row), "×" * plan.has_lanes  # beside its label, a number looks like a count
-    return draw_dot(key, at, message.number, "dead", title, message.id, f"drop/{message.id}", sign=sign)
-
-
-def _draw_subject(options: Options, row: Row) -> Mark:
-    """Return a subject's row. With a constant height, it has only its name and a track."""
-    pen, box, channel = Pen(row.key), row.box, row.channel
-    name = "other subjects" if row.key == OTHERS else format_sent(channel.name)
-    left, room = row.text_x, row.text_width
-    font = "t13 mono" if text_width(name, "t13 mono") <= room and box.w > 200 else "t11 mono"
-    if options.height:
-        pen.path(
-            "lane", f"M{px(box.x)} {px(box.y + box.port)}H{px(box.right)}", "edge stored", 2, opacity=0.6
-        )
+def draw_row(canvas: Canvas, row: Row, has_track: bool = False) -> Element:
+    """Return a row. A subject that `has_track` is a line below its name, along which the dots travel."""
+    if row.channel.kind == "subject":
+        content = _draw_subject(canvas, row, has_track)
+        if has_track:
+            return content
     else:
-        _draw_pill(pen, row)
-    pen.label("name", left, box.y + 20, fit_subject(name, room, font), font)
-    for i, line in enumerate([] if options.height else row.remarks):
-        pen.label(f"line/{i}", left, box.y + 34 + SMALL_LINE * i, line, "t11 ink2", max_width=room)
+        content = _draw_stream(canvas, row)
+    return boxes.panel(f"{row.key}/pill", content, padding=(0, 0), radius=8)
+
+
+def _draw_subject(canvas: Canvas, row: Row, has_track: bool) -> Element:
+    key, channel = row.key, row.channel
+    name = "other subjects" if key == OTHERS else channel.name
+    heading = boxes.text(f"{key}/name", name, "t13 mono")
+    below: list[Element] = list_remarks(key, row.remarks)
+    if has_track:
+
+        def draw_track(at: Frame) -> list[Mark]:
+            return [
+                path(f"{key}/lane", f"M{px(at.left - 12)} {px(at.y)}H{px(at.right + 12)}", "edge stored", 1.5)
+            ]
+
+        below = [boxes.figure(2 * parts.DOT_RADIUS + 2, draw_track, key=f"port/{key}")]
+    if row.rate and canvas.plan.options.has_controls:  # a chart would move the other rows
+        heading = boxes.spread(
+            heading, boxes.text(f"{key}/rate", f"{format_int(round(row.rate))}/s", parts.COUNT)
+        )
+    elif row.rate:
+        below.append(draw_rate(row))
+    elif len(name) > LONG_NAME and channel.senders and len(canvas.plan.rows) > 1 and not has_track:
+        total = format_total(canvas.state, channel.sent, channel.is_partial)
+        below.insert(0, boxes.text(f"{key}/count", f"{total} sent", parts.COUNT))
+    opens = ["queue", channel.queue] if channel.queue else ["routing", unquote_wildcards(channel.name)]
     has_replies = any(edge.replies for edge in channel.senders.values())
-    opens = (
-        ["requests"]
-        if has_replies
-        else ["queue", channel.queue]
-        if channel.queue
-        else ["routing", unquote_wildcards(channel.name)]
-    )
-    return pen.group(f"Core NATS passes on {short_name(name)} without storing it.", opens=opens)
+    title = f"Core NATS passes on {short_name(name)} without storing it."
+    return draw_section(key, heading, *below, title=title, opens=["requests"] if has_replies else opens)
 
 
-def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
-    """Yield the row of a stream or bucket, and a stream's messages and consumers."""
-    pen, box, channel = Pen(row.key), row.box, row.channel
+def _draw_stream(canvas: Canvas, row: Row) -> Element:
+    """Return the row of a stream or bucket, with a stream's messages and consumers."""
+    state, key, channel = canvas.state, row.key, row.channel
     stream = state.ledger.streams.get(channel.name)
     view = "stream" if not channel.is_bucket else "kv" if channel.name.startswith("KV_") else "objects"
     kind = "bucket" if channel.is_bucket else "stream"
     count = f"{format_int(stream.messages)} stored" if stream else "deleted"
-    left, room = row.text_x, row.text_width
-    _draw_pill(pen, row)
-    for i, line in enumerate(row.remarks):
-        pen.label(f"line/{i}", left, box.y + 34 + SMALL_LINE * i, line, "t11 ink2", max_width=room)
-    if row.has_belt:
-        text = count if box.w > 200 else count.removesuffix(" stored")
-        pen.label(
-            "count", box.right - 14, box.y + 20, text, "t11 ink2 num end", after=find_latest_trip(state, row)
-        )
-        room -= text_width(text, "t11") + 5
-    elif stream and view == "kv" and box.w > 200:
-        text = f"{pluralize(stream.messages, 'revision')} kept"
-        pen.label("count", box.right - 14, box.y + 20, text, "t11 ink2 num end")
-        room -= text_width(text, "t11") + 5
-    draw_heading(pen, left, box.y + 20, kind, channel.label, room)
-    taken = text_width(f"{kind} ", "t13") + text_width(channel.label, "t13 w6") + 10
-    if row.aside and room - taken > 40:
-        pen.label("aside", left + taken, box.y + 20, row.aside, "t11 ink2", max_width=room - taken)
-    yield pen.group(f"The {kind} {short_name(channel.label)}: {count}.", opens=[view, channel.label])
-    if stream and row.has_belt:
-        yield from draw_belt(plan.options, row, stream)
-    yield from draw_consumers(state, plan.options, row)
-
-
-def _draw_pill(pen: Pen, row: Row) -> None:
-    box = row.box
-    pen.rect(
-        "pill", box.x + row.indent, box.y + 3, box.w - row.indent - 6, box.h - 6, "edge line base-ground", 13
+    shown = (
+        f"{pluralize(stream.messages, 'revision')} kept"
+        if stream and view == "kv"
+        else count * (view == "stream" or not stream)
     )
+    aside = delay(boxes.text(f"{key}/count", shown, parts.COUNT), find_latest_trip(state, row))
+    subjects = join_subjects(state, channel) if canvas.plan.options.is_live_system else ""
+    heading = headed(parts.title(key, channel.label, kind, subjects), aside)
+    title = f"The {kind} {short_name(channel.label)}: {count}."
+
+    def measure(available: float) -> Block:
+        belt = Belt(canvas, row, available) if stream else None
+        dots = belt.draw_stream() if belt and row.has_belt else None
+        sections = [
+            draw_section(
+                key, heading, *list_remarks(key, row.remarks), dots, title=title, opens=[view, channel.label]
+            )
+        ]
+        if belt:
+            for entry in row.consumers:
+                sections += [parts.rule(f"{entry.key}/divider"), belt.draw_consumer(entry)]
+        return boxes.stack(*sections, gap=0)(available)
+
+    return measure

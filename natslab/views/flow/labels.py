@@ -1,27 +1,27 @@
-"""The lines of text in a client's box, which count only the traffic of the given channels."""
+"""The counts and lines of text in a client's card, which cover only the traffic of the given channels."""
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Mapping
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import format_int
-from natslab.views.flow.channels import format_sent
+from natslab._util.text import format_int, pluralize
 from natslab.views.flow.state import Channel, Client, Edge, State
 
 TextLine = tuple[str, str, str]  # text, its classes, and a count
 
 
 def list_shares(
-    state: State, counts: Mapping[str, int], total: int, edge: Edge, limit: int, *, are_subjects: bool = True
+    state: State, counts: Mapping[str, int], total: int, edge: Edge, limit: int
 ) -> list[TextLine]:
     """Return between one and `limit` lines that divide `total` among subjects, or subscriptions' labels."""
     shares: Counter[str] = Counter()
     for text, count in counts.items():
         # Only a traced message is known to have been renamed.
         label = text.removeprefix("as ") if text.removeprefix("as ") in counts else text
-        shares[format_sent(text) if are_subjects else label] += count
+        shares[label] += count
     shares, plus = +shares, "+" * (edge.is_partial or state.is_partial)
     if len(shares) > limit:
         shares = Counter(dict(list(shares.items())[1 - limit :]))
@@ -31,16 +31,6 @@ def list_shares(
         (text, "mono" * (" " not in text and text != "received"), format_int(n) + plus)
         for text, n in shares.items()
     ]
-
-
-def _sum_shares(state: State, edges: list[Edge], limit: int, *, by_subject: bool) -> list[TextLine]:
-    """Return at most `limit` lines for the edges' subjects or labels. One that covers all has no count."""
-    counts = sum((Counter(edge.subjects if by_subject else edge.labels) for edge in edges), Counter[str]())
-    if not counts:
-        return []
-    partial = max(edges, key=lambda edge: edge.is_partial)
-    lines = list_shares(state, counts, sum(e.count for e in edges), partial, limit, are_subjects=by_subject)
-    return lines if lines[1:] else [(*lines[0][:2], "")]
 
 
 def _list_counts(counts: dict[str, int]) -> list[TextLine]:
@@ -58,18 +48,12 @@ def list_notes(edges: list[Edge]) -> list[TextLine]:
     return [(text, "", "") for text in lines] + _list_counts(problems)
 
 
-def list_sent(state: State, client: Client, channels: list[Channel], limit: int) -> list[TextLine]:
-    """Return the lines below a sender's name, with at most `limit` for its subjects."""
-    edges = [channel.senders[client.name] for channel in channels if client.name in channel.senders]
-    return _sum_shares(state, edges, limit, by_subject=True) + list_notes(edges)
-
-
 def list_only_subject(client: Client, channels: list[Channel]) -> list[TextLine]:
     """Return a line with a sender's subject, unless it has several."""
     subjects = {
         s for c in channels if client.name in c.senders for s in c.senders[client.name].subjects or [c.name]
     }
-    return [(format_sent(subject), "mono", "") for subject in subjects if len(subjects) == 1]
+    return [(subject, "mono", "") for subject in subjects if len(subjects) == 1]
 
 
 def list_retries(client: Client) -> list[TextLine]:
@@ -89,15 +73,6 @@ def list_subscriptions(client: Client, channels: list[Channel], limit: int) -> l
     return [(pattern, "" if " " in pattern else "mono", "") for pattern in patterns]
 
 
-def list_received(state: State, client: Client, channels: list[Channel], limit: int) -> list[TextLine]:
-    """Return the lines below a receiver's name, with at most `limit` for its subscriptions and consumers."""
-    edges = [channel.receivers[client.name] for channel in channels if client.name in channel.receivers]
-    if not edges:
-        return list_subscriptions(client, channels, limit)
-    lines = _sum_shares(state, edges, limit, by_subject=all(e.subjects and len(e.labels) == 1 for e in edges))
-    return ([] if [line[0] for line in lines] == [channels[0].name] else lines) + list_notes(edges)
-
-
 def list_backlog(client: Client, channels: list[Channel]) -> list[TextLine]:
     """Return a line for each of a client's subscriptions to these channels in which messages wait."""
     subjects = [c.name for c in channels if c.kind == "subject" and not client.reports_work]
@@ -111,3 +86,27 @@ def list_backlog(client: Client, channels: list[Channel]) -> list[TextLine]:
 def list_discarded(client: Client) -> list[TextLine]:
     """Return a line that counts what a client's library has discarded, in any subscription."""
     return _list_counts({"dropped" if len(client.interests) == 1 else "all drops": client.discarded})
+
+
+def name_clients(names: list[str]) -> str:
+    """Return "3 packers" for names like packer-1, or else "3 clients"."""
+    stems = {re.sub(r"[-_]?\d+$", "", name) for name in names}
+    stem = stems.pop() if len(stems) == 1 else ""
+    return pluralize(len(names), stem if re.fullmatch(r"[a-z]{2,12}[eo]r", stem) else "client")
+
+
+def count_messages(clients: list[Client], channels: list[Channel], is_sender: bool) -> int:
+    """Return how many messages these clients have sent to these channels, or received from them."""
+    sides = (channel.senders if is_sender else channel.receivers for channel in channels)
+    return sum(edges[client.name].count for edges in sides for client in clients if client.name in edges)
+
+
+def is_undercounted(clients: list[Client], channels: list[Channel], is_sender: bool) -> bool:
+    """Return whether the result of `count_messages` is a lower bound."""
+    sides = (channel.senders if is_sender else channel.receivers for channel in channels)
+    return any(edges[client.name].is_partial for edges in sides for client in clients if client.name in edges)
+
+
+def format_total(state: State, count: int, is_partial: bool = False) -> str:
+    """Return a count, with "+" if it is partial or the tape has discarded events that may belong to it."""
+    return format_int(count) + "+" * (is_partial or state.is_partial)

@@ -9,7 +9,7 @@ from natslab.drawing.text import short_name
 from natslab.views.flow.clients import find_idle_member
 from natslab.views.flow.consumers import choose_consumer
 from natslab.views.flow.dots import name_message
-from natslab.views.flow.rows import select_channels
+from natslab.views.flow.selection import select_channels
 from natslab.views.flow.state import (
     DEAD,
     DEFAULTS,

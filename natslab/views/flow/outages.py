@@ -81,3 +81,14 @@ def _describe_blocked(state: State, options: Options, group: raft.Group) -> tupl
     if election := raft.open_election(group):
         note = f"{election.candidate} has asked for votes. {name} needs {needed} servers to agree."
     return f"{cause} No {options.noun} is stored until there is a new leader.", note
+
+
+def list_faults(state: State, *, only_links: bool = False) -> list[str]:
+    """Return at most four lines about the servers and links that do not work normally."""
+    servers = {} if only_links else state.servers
+    faults = [f"{name} is {status}" for name, status in servers.items() if status != "up"]
+    wires = [wire for wire in state.raft.wires.values() if wire.state != "open"]
+    for status in dict.fromkeys(wire.state for wire in wires):
+        links = [f"link {wire.a}–{wire.b} is {status}" for wire in wires if wire.state == status]
+        faults += links if len(links) < 3 else [f"{len(links)} links are {status}"]
+    return faults if len(faults) <= 4 else [*faults[:3], f"{len(faults) - 3} more faults"]

@@ -2,80 +2,82 @@
 
 from __future__ import annotations
 
-from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, pluralize
 from natslab.tape.ledger.stream import Stream
-from natslab.views.flow.consumers import add_consumers
+from natslab.views.flow.consumers import list_consumer_rows
 from natslab.views.flow.gaps import list_gaps
-from natslab.views.flow.layout import SMALL_LINE, Box, Plan, Row
-from natslab.views.flow.state import Channel, State
+from natslab.views.flow.model import Row
+from natslab.views.flow.state import BLUR_RATE, Channel, Options, State
 
-MAX_BELTS = 4
-MAX_ROWS, MAX_SIMPLE_ROWS = 12, 8
-MAX_CONSUMERS, MAX_SIMPLE_CONSUMERS, MAX_CROWDED_CONSUMERS = 6, 4, 2  # rows below one stream
-MAX_TRUNKS, TRUNK_PITCH = 3, 5  # copies that get arrows from their origins, and the room for each
+MAX_ROWS, MAX_BELTS = 12, 4
+MAX_CONSUMERS, MAX_CROWDED_CONSUMERS = 6, 2  # rows below one stream; and if there are more than two streams
 MAX_KEYS = 3  # of a bucket
+_MAX_DOTTED = 3  # consumers of all streams that have dots
 _RETENTIONS = {"workqueue": "work queue", "interest": "interest retention"}
 
 
-def select_channels(state: State) -> dict[str, Channel]:
-    """Return the channels that the view's filters name, by key."""
-
-    def is_named(channel: Channel, name: str) -> bool:
-        subjects = state.consumers.subjects.get(channel.name, []) if channel.kind == "stream" else []
-        names = (channel.name, channel.label, *channel.senders, *channel.receivers)
-        is_consumer = channel.kind == "stream" and state.ledger.find(channel.name, name) is not None
-        has_match = channel.has_match or any(overlaps(name, subject) for subject in subjects)
-        return name in names or is_consumer or has_match
-
-    if state.since and not state.first_era:
-        return {}
-    recent = {key: channel for key, channel in state.channels.items() if channel.era >= state.first_era}
-    return {k: c for k, c in recent.items() if not state.of or any(is_named(c, n) for n in state.of)}
-
-
-def build_rows(state: State, plan: Plan, channels: dict[str, Channel]) -> None:
-    """Give the most recently active channels a row each, without its y."""
-    live, is_live = state.ledger.streams, plan.options.is_live_system
-    ranked = sorted(channels, key=lambda key: channels[key].era)[::-1]
-    del ranked[MAX_ROWS if state.detail else MAX_SIMPLE_ROWS :]
+def build_rows(state: State, options: Options, channels: dict[str, Channel], has_replicas: bool) -> list[Row]:
+    """Return a row for each of the most recently active channels."""
+    ranked = sorted(channels, key=lambda key: channels[key].era)[::-1][:MAX_ROWS]
     streams = {key: c for key in ranked if (c := channels[key]).kind == "stream" and not c.is_bucket}
-    belts = [key for key, c in streams.items() if c.name in live]
+    belts = [key for key, c in streams.items() if c.name in state.ledger.streams]
     belts.sort(key=lambda key: (not streams[key].receivers, not streams[key].senders))
-    del belts[MAX_BELTS if state.detail or len(ranked) <= MAX_BELTS else 1 :]
-    plan.omitted = len(channels) - len(ranked)
-    copies = sum(any(f"stream/{name}" in ranked for name in channels[key].origins) for key in ranked)
-    indent = 14 + TRUNK_PITCH * min(copies, MAX_TRUNKS) if copies else 6
-    limit = MAX_CONSUMERS if state.detail else MAX_SIMPLE_CONSUMERS
-    for key, channel in channels.items():
-        if key not in ranked:
-            continue
-        remarks = _list_remarks(state, plan, channel, key in belts)
-        remarks += list_gaps(state, channel, key in belts) if plan.has_lanes and not is_live else []
-        lines = SMALL_LINE * len(remarks)
-        if key in belts:
-            height, port = 66 + lines, 43 + lines
-        elif channel.kind == "subject" and plan.options.height:  # its name is above a track for the dots
-            height, port = 56, 38
-        else:
-            height, port = 32 + lines, 16 + lines / 2
-        box = Box(plan.hub.x, 0, plan.hub.w, height, port)
-        plan.rows.append(row := Row(key, channel, box, key in belts, remarks, indent=indent))
-        if key in streams:
-            is_roomy = row.has_belt and len(streams) <= 2
-            spare_lines = bool(plan.options.height or is_live)
-            add_consumers(state, row, limit if is_roomy else MAX_CROWDED_CONSUMERS, plan.options, spare_lines)
-            row.aside = _join_subjects(state, channel) if is_live else ""
+    del belts[MAX_BELTS:]
+    rows = [Row(key, channel, key in belts) for key, channel in channels.items() if key in ranked]
+    for row in rows:
+        channel = row.channel
+        row.remarks = _list_remarks(state, options, channel, row.has_belt)
+        if not (options.height or options.is_live_system):
+            row.remarks += list_gaps(state, channel, row.has_belt)
+        rate = sum(edge.find_rate(state.now) for edge in channel.senders.values())
+        row.rate = rate if rate > BLUR_RATE else 0.0
+        if row.key in streams and channel.name in state.ledger.streams:
+            limit = MAX_CONSUMERS if row.has_belt and len(streams) <= 2 else MAX_CROWDED_CONSUMERS
+            row.consumers = list_consumer_rows(state, channel, 1 if has_replicas else limit)
+    _give_dots(state, rows)
+    if not options.height:
+        _sort_rows(rows)
+    return rows
 
 
-def _join_subjects(state: State, channel: Channel) -> str:
+def _give_dots(state: State, rows: list[Row]) -> None:
+    """Give dots to all consumers of a small system, and else to those that have messages out or repeated."""
+    singles = [
+        e for row in rows if row.has_belt for e in row.consumers if len(e.names) == len(e.consumers) == 1
+    ]
+    is_paused = state.mode == "paused"  # in a live view, what is unacked changes with every message
+    if len(singles) > _MAX_DOTTED or (is_paused and len(rows) > 2):
+        singles = [
+            e
+            for e in singles
+            if e.label in state.of or (c := e.consumers[0]).repeats or c.waiting * is_paused
+        ]
+    for entry in singles[:_MAX_DOTTED]:
+        entry.has_dots = True
+
+
+def _sort_rows(rows: list[Row]) -> None:
+    """Move rows with the same first sender together, and then by first receiver, so that few lines cross."""
+    firsts: dict[tuple[str, ...], int] = {}
+    ranks = {}
+    for i, row in enumerate(rows):
+        sender, receiver = (
+            next(iter(row.channel.senders), row.key),
+            next(iter(row.channel.receivers), row.key),
+        )
+        ranks[row.key] = firsts.setdefault((sender,), i), firsts.setdefault((sender, receiver), i)
+    rows.sort(key=lambda row: ranks[row.key])
+
+
+def join_subjects(state: State, channel: Channel) -> str:
     """Return the subjects to which a stream listens."""
-    return ", ".join(state.consumers.subjects.get(channel.name, [])[:9])
+    subjects = state.consumers.subjects.get(channel.name, [])
+    return ", ".join(subjects[:4]) + f" and {len(subjects) - 4} more" * (len(subjects) > 4)
 
 
-def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) -> list[str]:
+def _list_remarks(state: State, options: Options, channel: Channel, has_belt: bool) -> list[str]:
     """Return the lines below a channel's name."""
-    stream, is_live = state.ledger.streams.get(channel.name), plan.options.is_live_system
+    stream, is_live = state.ledger.streams.get(channel.name), options.is_live_system
     if channel.kind == "subject":
         replies = sum(edge.replies for edge in channel.senders.values())
         lines = [
@@ -89,7 +91,7 @@ def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) ->
             else "",
         ]
     elif stream is None:
-        lines = ["deleted"]
+        lines = []
     elif channel.is_bucket:
         lines = [
             channel.origin,
@@ -97,20 +99,21 @@ def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) ->
         ]
     else:
         replicas = state.raft.streams[stream.name].replicas if stream.name in state.raft.streams else 1
+        subjects = join_subjects(state, channel)
         settings = [_RETENTIONS.get(stream.retention, ""), f"{replicas} replicas" * (replicas > 1)]
         lines = [
             channel.origin,
-            "" if plan.options.height or is_live else _join_subjects(state, channel),
+            "" if options.height or is_live or subjects == channel.name else subjects,
             ", ".join(filter(None, settings)),
-            describe_numbers(plan, channel) if has_belt else f"{format_int(stream.messages)} stored",
+            describe_numbers(options, channel) if has_belt else "",
         ]
     return list(filter(None, lines))
 
 
-def describe_numbers(plan: Plan, channel: Channel) -> str:
+def describe_numbers(options: Options, channel: Channel) -> str:
     """Return what the numbers on a stream's dots are, if they are not its sequences; else ""."""
     differs = any(seq != number for seq, number in channel.numbers.items())
-    return f"dots show {plan.options.noun} numbers" if differs else ""
+    return f"dots show {options.noun} numbers" if differs else ""
 
 
 def _list_keys(channel: Channel, stream: Stream) -> list[str]:

@@ -26,6 +26,7 @@ MAX_TRIPS = 80
 MAX_INTERESTS = 30  # labels of one edge
 MAX_SOURCES = 1_000  # subscriptions, or consumers, of one client
 BLUR_RATE = 12  # messages a second on one line, above which it shows a rate instead of dots
+MAX_HISTORY = 60  # seconds in a chart
 NEW_SCENE = 4  # new parts after which a notice is about an earlier experiment
 READING_TIME = 5.0  # seconds for which only a more important notice replaces another
 _QUIET_TIME = 2.0  # seconds without traffic after which the headline is about the latest message
@@ -56,7 +57,7 @@ class Options(msgspec.Struct, frozen=True):
     button_slot: the width and height to keep free at the bottom right of each connected client that has a
         box of its own, except "you", as the rect `slot/client/NAME` or `slot/sender/NAME`.
     shows_ack_wait: whether each consumer that expects acks shows its ack wait.
-    is_live_system: whether to draw only the present wiring, always in lanes, and without the clients' counts.
+    is_live_system: whether to draw only the present wiring, and without the clients' counts.
         Its parts keep their places while messages flow and clients or servers fail.
     """
 
@@ -71,10 +72,9 @@ class Options(msgspec.Struct, frozen=True):
     is_live_system: bool = False
 
     @property
-    def needs_columns(self) -> bool:
-        """Whether one of the options works only in the layout in fixed columns."""
-        has_slots = any((*self.client_slot, *self.server_slot, self.add_slot))
-        return bool(self.height or has_slots or self.merge_receivers)
+    def has_controls(self) -> bool:
+        """Whether a page operates the system, so that clients need their own cards and must stay in place."""
+        return bool(self.height or self.is_live_system or self.button_slot[0])
 
 
 DEFAULTS = Options()
@@ -170,6 +170,9 @@ class Channel(msgspec.Struct, omit_defaults=True):
     arrivals: dict[int, str] = {}  # stream sequence -> the trip that brought it
     origins: list[str] = []  # the lab's streams from which it copies
     values: dict[int, str] = {}  # a bucket's latest revisions -> the beginning of each value
+    history: dict[int, int] = {}  # each of the latest tape seconds -> the messages sent in it
+    backlogs: dict[str, list[tuple[float, float]]] = {}  # consumer -> (second, pending), while it is busy
+    selected_consumers: list[str] | None = None  # only in a copy that a token has narrowed
 
     @property
     def is_bucket(self) -> bool:

@@ -5,26 +5,22 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from natslab._util.text import join_names, pluralize
-from natslab.drawing.text import short_name, shorten
+from natslab.drawing.text import short_name
 from natslab.views._consumer_rows import count_progress, list_consumers
 from natslab.views._contract import Table
 from natslab.views._unobserved import REMEDY
-from natslab.views.flow.exchanges import choose_exchange, describe_exchange
+from natslab.views.flow.exchanges import choose_exchange, describe_exchange, summarize_exchange
 from natslab.views.flow.gaps import has_unknown_sender
-from natslab.views.flow.lanes import make_plan
-from natslab.views.flow.layout import Part, Row
+from natslab.views.flow.labels import count_messages, format_total, is_undercounted
+from natslab.views.flow.model import HUB, Part, Row
 from natslab.views.flow.news import find_notice, format_news, is_shown
-from natslab.views.flow.outages import describe_fault, describe_stalled
-from natslab.views.flow.plan import (
-    count_messages,
-    format_total,
-    is_undercounted,
-    list_faults,
-)
-from natslab.views.flow.rows import select_channels
+from natslab.views.flow.outages import describe_fault, describe_stalled, list_faults
+from natslab.views.flow.plan import make_plan
+from natslab.views.flow.selection import select_channels
 from natslab.views.flow.state import DEFAULTS, FAILURES, Channel, Options, State
 
 DESCRIBES_STATE = False
+_MAX_PICTURED = 75  # characters of a headline that names clients
 _PARTIAL = "The tape has discarded its oldest events, so the counts leave them out."
 
 
@@ -49,6 +45,18 @@ def describe(state: State, options: Options = DEFAULTS) -> tuple[str, str]:
     return compose_text(state, options, format_news(notice, options)[1:] if notice else (), describe_traffic)
 
 
+def describe_picture(state: State, options: Options) -> tuple[str, str]:
+    """Return the picture's headline and note, which leave long or many names to the cards."""
+    headline, note = describe(state, options)
+    if exchange := choose_exchange(list(select_channels(state).values())):
+        usual, details = describe_exchange(options, exchange)
+        if headline.lower() == usual.lower():
+            is_long = len(usual) > _MAX_PICTURED or " others" in usual
+            brief = summarize_exchange(options, exchange) if is_long else ""
+            return brief or headline, "" if note == details else note
+    return headline, note
+
+
 def compose_text(
     state: State,
     options: Options,
@@ -66,7 +74,7 @@ def compose_text(
         headline, faults = describe_stalled(state) or headline, list_faults(state)
         note = f"Meanwhile, {join_names(faults)}." if faults else note
     headline, note = (f"Y{text[1:]}" if text.startswith("you ") else text for text in (headline, note))
-    return shorten(headline.replace("You was", "You were"), 852, "t16"), note
+    return headline.replace("You was", "You were"), note
 
 
 def find_featured(state: State) -> list[Channel]:
@@ -134,12 +142,12 @@ def table(state: State) -> Table:
 
     def add_clients(parts: list[Part], row: Row | None, key: str, is_sender: bool) -> None:
         for part in parts:
-            if plan.has_lanes and key not in (part.ports or ["servers"]):
+            if not plan.has_replicas and key not in (part.ends or [HUB]):
                 continue
             count = sum(row.count_by_end(c.name, is_sender).get(key, 0) for c in part.clients) if row else 0
-            if plan.replicas and row:
+            if plan.has_replicas and row:
                 count = count_messages(part.clients, [row.channel], is_sender)
-            is_first = next(iter(part.ports), key) == key
+            is_first = plan.has_replicas or next(iter(part.ends), key) == key
             dropped = sum(c.discarded for c in part.clients if is_first and part.key == f"client/{c.name}")
             add(
                 part.key if is_first else f"line/{part.key}/{key}",
@@ -157,21 +165,21 @@ def table(state: State) -> Table:
             sum(e.count for e in edges.values()) for edges in (channel.senders, channel.receivers)
         )
         add(
-            f"srv/{next(iter(plan.replicas))}" if plan.replicas else row.key,
+            f"srv/{next(iter(state.servers))}" if plan.has_replicas else row.key,
             channel.label,
             "bucket" if channel.is_bucket else channel.kind,
             (sent, received, channel.dropped),
             is_partial=channel.is_partial or any(edge.is_partial for edge in channel.receivers.values()),
         )
-        for entry in (plan.card.consumers if plan.card else []) if plan.replicas else row.consumers:
-            live = [each for name in entry.names if (each := state.ledger.find(channel.name, name))]
+        for entry in row.consumers:
+            live = entry.consumers
             progress = ", ".join(f"{n} {words}" for words, n in count_progress(state, live).items())
-            name = f"{len(entry.names)} more" if entry.names[1:] else entry.names[0]
+            name = f"{len(entry.names)} more" if entry.key == f"consumers/{channel.name}" else entry.label
             add(entry.key, name, "consumer", (0, 0, 0), progress if live else "deleted")
-            add_clients(plan.receivers * plan.has_lanes, row, entry.key, False)
+            add_clients(plan.receivers * (not plan.has_replicas), row, entry.key, False)
         add_clients(plan.receivers, row, row.key, False)
-    if plan.has_lanes:
-        add_clients(plan.receivers, None, "servers", False)
+    if not plan.has_replicas:
+        add_clients(plan.receivers, None, HUB, False)
     if result.rows:
-        add("servers", state.lab, "lab", (0, 0, 0), " ".join(describe(state)).strip())
+        add(HUB, state.lab, "lab", (0, 0, 0), " ".join(describe(state)).strip())
     return result

@@ -19,6 +19,7 @@ from natslab.views._accounts import client_account, find_arrivals, has_interest,
 from natslab.views._consumers import Receipt
 from natslab.views.flow.channels import (
     OTHERS,
+    absorbs,
     ensure_stream,
     ensure_subject,
     find_family,
@@ -33,6 +34,7 @@ from natslab.views.flow.clients import accept_item, mark_throttled, on_response
 from natslab.views.flow.consumers import choose_consumer
 from natslab.views.flow.state import (
     BLUR_RATE,
+    MAX_HISTORY,
     MAX_INTERESTS,
     MAX_MESSAGES,
     MAX_SOURCES,
@@ -107,20 +109,42 @@ def _count_sent(state: State, channel: Channel, sent: Message | Many, count: int
     """Count messages on the edge from their sender to a channel, by subject for a stream; return the edge."""
     edge = _ensure_edge(state, channel, channel.senders, sent.client)
     edge.add(sent.t, count)
+    _record_history(state, channel, int(sent.t), count)
     channel.is_sampled |= isinstance(sent, Many)
     if channel.kind == "stream":
         subject = sent.subject if isinstance(sent, Many) else quote_wildcards(sent.subject)
-        _count_subject(edge.subjects, _strip_bucket(subject), count)
+        _count_subject(state, edge.subjects, _strip_bucket(subject), count)
     return edge
 
 
-def _count_subject(counts: dict[str, int], subject: str, count: int) -> None:
+def _record_history(state: State, channel: Channel, second: int, count: int) -> None:
+    """Add to a channel's messages in a second. In each new one, record a busy stream's backlogs."""
+    latest = next(reversed(channel.history), second - 1)
+    if second > latest:
+        is_busy = channel.kind == "stream" and channel.history.get(latest, 0) > BLUR_RATE
+        consumers = state.ledger.of_stream(channel.name)[:MAX_INTERESTS] if is_busy else []
+        channel.backlogs = {
+            each.name: [
+                *channel.backlogs.get(each.name, [])[1 - MAX_HISTORY :],
+                (second, state.ledger.count_undelivered(each)),
+            ]
+            for each in consumers
+        }
+        if second > latest + 1:  # a chart shows only uninterrupted traffic
+            channel.history = {}
+    latest = max(latest, second)
+    remember(channel.history, latest, channel.history.get(latest, 0) + count, MAX_HISTORY)
+
+
+def _count_subject(state: State, counts: dict[str, int], subject: str, count: int) -> None:
     """Add to a subject's count, and merge a large family of subjects into a pattern."""
-    known = subject if subject in counts else next((each for each in counts if covers(each, subject)), "")
+    known = (
+        subject if subject in counts else next((each for each in counts if absorbs(state, each, subject)), "")
+    )
     if not known and (count < 0 or len(counts) >= MAX_INTERESTS):
         return
     counts[known or subject] = counts.get(known, 0) + count
-    family = [] if known else find_family([each for each in counts if "." in each])
+    family = [] if known else find_family(state, [each for each in counts if "." in each])
     if len(family) > _MAX_LISTED:
         counts[generalize(family)] = sum(counts.pop(each) for each in family)
 
@@ -156,7 +180,7 @@ def _retract(state: State, message: Message, key: str) -> None:
         return
     edge.count -= 1
     channel.requests -= message.is_request
-    _count_subject(edge.subjects, _strip_bucket(quote_wildcards(message.subject)), -1)
+    _count_subject(state, edge.subjects, _strip_bucket(quote_wildcards(message.subject)), -1)
     if edge.count <= 0:
         del channel.senders[message.client]
     if channel.kind == "subject" and not (channel.senders or channel.receivers):
@@ -507,7 +531,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         edge.add(event.t, receipt.messages, text)
     if isinstance(event, Deliver):
         if event.subject and not channel.is_bucket:
-            _count_subject(edge.subjects, quote_wildcards(event.subject), receipt.messages)
+            _count_subject(state, edge.subjects, quote_wildcards(event.subject), receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
         trip.consumer_name = event.consumer
