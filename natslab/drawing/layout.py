@@ -33,16 +33,6 @@ def columns(
     return [min(w, low) for w in preferred], min_gap
 
 
-def stack_around(count: int, centre: float, pitch: float, top: float, bottom: float) -> list[float]:
-    """Return the y of `count` items `pitch` apart, centred on `centre` but shifted into top..bottom.
-
-    With an even count the upper middle item is on `centre`. If they do not fit, they overflow `bottom`.
-    """
-    first = centre - pitch * ((count - 1) // 2)
-    first = min(first, bottom - pitch * (count - 1))
-    return [max(first, top) + pitch * i for i in range(count)]
-
-
 def overlaps_any(box: Box, taken: Iterable[Box]) -> bool:
     """Return whether `box` overlaps any of the boxes in `taken`."""
     x0, y0, x1, y1 = box

@@ -2,7 +2,7 @@
 
     pen = Pen("link/n1|n2")
     pen.path("line", "M40 150H220", "edge ink3")
-    pen.label("words", 130, 140, text, "t11 ink2 middle", max_width=80)
+    pen.label("words", 130, 140, text, "t12 ink2 middle", max_width=80)
     scene.marks.append(pen.group("The route between n1 and n2 is open."))
 
 `label`, `rect`, `circle` and `path` also exist as functions, which take a full key and return one mark.

@@ -35,7 +35,7 @@ NEUTRALS = frozenset("ink ink2 ink3 line hair ground floor panel panel2 raised o
 #: is background X whatever the edge is; none: no fill.
 PAINT = frozenset("fill edge on none base-ground base-floor base-panel base-panel2 base-raised".split())
 #: Typography.
-TYPE = frozenset("t11 t12 t13 t14 t15 t16 t18 t20 mono w5 w6 num middle end strike under".split())
+TYPE = frozenset("t12 t13 t14 t15 t16 t18 t20 mono w5 w6 num middle end strike under".split())
 #: Everything else. halo: a background-coloured outline for legibility; way: a message's path; ring: the
 #: selection; ghost: removed or not yet there; wall: a cut link; faint: 30 %; later: 50 %; button: a click
 #: runs the mark's first action, or else asks Why?; menu: a click shows its actions beside it; card: a click

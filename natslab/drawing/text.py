@@ -52,7 +52,9 @@ def text_width(text: str, classes: str) -> float:
     # fsum, because sum() rounds differently since Python 3.12, which would move marks between versions.
     if "mono" in names:
         return size * math.fsum(MONO_EM * (2 if _is_double_width(c) else 1) for c in text)
-    em = math.fsum((EMOJI if c >= "\U0001f000" else WIDE) if _is_double_width(c) else _EM.get(c, OTHER) for c in text)
+    em = math.fsum(
+        (EMOJI if c >= "\U0001f000" else WIDE) if _is_double_width(c) else _EM.get(c, OTHER) for c in text
+    )
     return size * em * SLACK * (BOLD if "w6" in names else 1)
 
 

@@ -1,5 +1,7 @@
 """The picture command, and the headline that a lesson shows for its picture."""
 
+from xml.etree import ElementTree
+
 import pytest
 
 from natslab.errors import CommandError
@@ -22,6 +24,20 @@ def test_latest_leaves_out_earlier_experiments_even_if_it_is_repeated(lab):
     assert "earlier" in go("%natslab picture flow").text
     with pytest.raises(CommandError):
         go("%natslab picture routing --latest")
+
+
+def test_a_picture_is_the_live_drawing_unless_more_is_asked_for(lab):
+    go("sub orders.new --as billing")
+    go("pub orders.new tea")
+    plain, more = (
+        ElementTree.fromstring(go(f"%natslab picture routing {flags}").svg)
+        for flags in ("", "--detail --width 800")
+    )
+    keys, more_keys = ({each.get("data-key") for each in svg.iter()} for svg in (plain, more))
+    assert {mark.key for mark in lab.view("routing").player.scene(mode="paused", detail=False).marks} <= keys
+    assert "trace/title" in more_keys - keys and (plain.get("width"), more.get("width")) == ("600", "800")
+    with pytest.raises(CommandError):
+        go("%natslab picture raft --film --detail")
 
 
 @pytest.mark.parametrize(("view", "outcome"), [("sequence", "refused"), ("requests", "requests.stock")])

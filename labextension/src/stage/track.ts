@@ -111,7 +111,7 @@ function drawGaps(timeline: Timeline): SVGElement[] {
         s('rect', { x: 0, y: 28, width: GAP_WIDTH, height: 32, class: 'nl-hit' }),
         s('rect', { x: 0, y: BASELINE_Y - 2, width: GAP_WIDTH, height: 5, class: 'fill panel' }),
         s('path', { d: `M0 ${BASELINE_Y}.5l4 -4l6 8l6 -8l6 8l6 -8l6 8l6 -8l4 4`, class: 'edge ink3 round' }),
-        s('text', { x: GAP_WIDTH / 2, y: 42, class: 't11 middle nl-ink3' }, formatDuration(t1 - t0))
+        s('text', { x: GAP_WIDTH / 2, y: 42, class: 't12 middle nl-ink3' }, formatDuration(t1 - t0))
       )
     );
 }
@@ -127,7 +127,7 @@ function drawBands(timeline: Timeline): SVGElement[] {
       'g',
       { class: 'nl-band', 'data-t': band.t0, 'data-band': i },
       s('rect', { x: formatNumber(x0), y: BAND_TOP, width: formatNumber(x1 - x0), height: BAND_HEIGHT, rx: 4, class: `fill ${band.term % 2 ? 'odd' : 'even'}` }),
-      ...(label ? [s('text', { x: formatNumber(x0 + 7), y: BAND_TOP + 12.5, class: 't11 nl-ink2' }, printable(label))] : [])
+      ...(label ? [s('text', { x: formatNumber(x0 + 7), y: BAND_TOP + 12.5, class: 't12 nl-ink2' }, printable(label))] : [])
     );
   });
 }
@@ -173,7 +173,7 @@ function drawSign({ glyph, name, t }: Sign, x: number, nextX: number): SVGElemen
     s('path', { d: `M0 33V${BASELINE_Y}`, class: 'edge line' })
   ];
   if (name && x + 8 + name.length * 7 <= nextX - 4) {
-    parts.push(s('text', { x: 8, y: 30, class: 't11 nl-ink3' }, printable(name)));
+    parts.push(s('text', { x: 8, y: 30, class: 't12 nl-ink3' }, printable(name)));
   }
   return s('g', { class: 'nl-sign', 'data-t': t, transform: `translate(${formatNumber(x)} 0)` }, ...parts);
 }

@@ -168,7 +168,7 @@ def test_unresponsive_kernel_is_shown_as_ended(open_stage):
     stage = open_stage(full(scene(ACK)), setup=SIMULATED_CLOCK)
     pill = stage.page.locator(".nl-pill")
     stage.page.evaluate("window.m.part()")
-    assert stage.sent("hello")[-1] == {"op": "hello"}
+    assert stage.sent("hello")[-1] == {"op": "hello", "width": 900}
     stage.emit(full(scene(ACK), seq=9))
     stage.advance(1300)
     assert pill.inner_text() == "LIVE", "it answered"

@@ -44,7 +44,8 @@ def drag(stage: StagePage, *points: tuple[float, float], up: bool = True) -> Non
     box = stage.page.locator(".nl-picture").bounding_box()
     assert box is not None
     scale = box["width"] / 900
-    (x, y), *rest = [(box["x"] + x * scale, box["y"] + (y - 44) * scale) for x, y in points]
+    top = stage.page.locator(".nl-picture").evaluate("svg => svg.viewBox.baseVal.y")
+    (x, y), *rest = [(box["x"] + x * scale, box["y"] + (y - top) * scale) for x, y in points]
     stage.page.mouse.move(x, y)
     stage.page.mouse.down()
     for x, y in rest:

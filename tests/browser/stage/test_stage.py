@@ -400,11 +400,11 @@ def test_invalid_numbers_do_not_break_rendering(open_stage):
 
 def test_missed_frame_requests_a_full_scene_once(open_stage):
     stage = open_stage()
-    assert stage.sent() == [{"op": "hello"}]
+    assert stage.sent() == [{"op": "hello", "width": 900}]
     stage.emit(full(scene(brick("a", 1)), seq=7))
     stage.forget()
     stage.emit(delta(9, brick("a", 400)), delta(10, brick("a", 500)), delta(11, brick("a", 600)))
-    assert stage.sent() == [{"op": "hello"}], "once, not for every frame"
+    assert stage.sent() == [{"op": "hello", "width": 900}], "once, not for every frame"
     assert stage.attribute("a", "x") == "1", "a frame out of order must not be shown"
     stage.emit(full(scene(brick("a", 30)), seq=12), delta(13, brick("b", 60)))
     stage.settled()
