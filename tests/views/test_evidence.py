@@ -17,7 +17,7 @@ from tests.views.test_limits import drawn, headline
 def test_the_overview_knows_a_stopped_server_that_no_poll_has_missed(polled):
     report = Overview(servers=[Node(name) for name in polled], counts={"streams": 0}, all_servers=True)
     run = Replay(overview, servers=("n1", "n2")).snap("overview", report)
-    assert "rest/tick" in drawn(run)
+    assert ("rest/tick" in drawn(run)) is ("n2" in polled)
     assert "not responding" in headline(run.server("n2", "down"))
     assert "rest/tick" not in drawn(run) and "not responding" in drawn(run)["srv/n2"].title
 
