@@ -3,7 +3,9 @@
 import pytest
 
 from natslab.drawing.scene import MIN_WIDTH, WIDTH
-from natslab.tape.event import Drop, Pub, Store
+from natslab.tape.event import Drop, Many, Pub, Store
+from natslab.views import flow
+from natslab.views.flow.channels import MAX_SUBJECTS
 from tests.kit.wording import mentions
 from tests.views.flows import System, assert_apart, locate
 from tests.views.pictures import PANE_HEIGHT, PANE_WIDTH, keyed
@@ -97,4 +99,89 @@ def test_messages_flow_downwards_unless_there_is_room_across(width):
     axis = int(width < WIDTH)
     assert (
         sender[axis + 2] < servers[axis] and servers[axis + 2] < worker[axis] and scene.height < PANE_HEIGHT
+    )
+
+
+def count_sent(system):
+    return sum(int(row[2].rstrip("+")) for row in system.rows if row[1] == "sender")
+
+
+def test_a_tokens_subject_outlasts_those_of_other_traffic():
+    system = System("oslo")
+    for subject in ("a.oslo", "a.oslo", *(f"t{i}.lyon" for i in range(MAX_SUBJECTS + 2)), "b.oslo"):
+        system.publish(subject)
+    assert count_sent(system) == 3
+
+
+def test_a_tokens_oldest_subjects_are_still_counted():
+    system = System("oslo")
+    for i in range(MAX_SUBJECTS + 3):
+        system.publish(f"t{i}.oslo")
+    assert count_sent(system) == MAX_SUBJECTS + 3
+
+
+def test_a_token_works_beside_a_subject_filter():
+    system = run_fleet("oslo", "alerts.*")
+    system.publish("alerts.fire")
+    assert count_sent(system) == 21
+
+
+def test_a_burst_that_may_hide_a_token_makes_the_total_a_lower_bound():
+    system = run_fleet("oslo").add(Many(way="pub", client="gateway", subject="S.*.pose", count=500))
+    assert next(row[2] for row in system.rows if row[1] == "stream") == "20+"
+
+
+def test_a_familys_pattern_covers_the_patterns_of_its_members():
+    system = System().create()
+    for n in range(9):
+        system.add(Pub(id=f"c/1/{n}", client=f"robot-{n}", subject="S.pose"))
+    system.add(Many(way="pub", client="robot-8", subject="S.>", count=5))
+    assert read(keyed(system.draw()), "senders/robot-*/line/0") != "S.*"
+
+
+def test_a_family_counts_a_message_once_that_is_both_stored_and_received():
+    system = System().create().connect("audit", "S.>")
+    for n in range(9):
+        system.publish("S.new", "audit", by=f"robot-{n}")
+    marks = keyed(system.draw(detail=False, selection="senders/robot-*"))
+    assert mentions(marks["senders/robot-*"].title, 9)
+    assert read(marks, "senders/robot-*/member/0/value") == "1"
+
+
+def test_a_merged_subject_is_not_described_as_one_that_was_published_to():
+    def describe(subjects):
+        system = System().connect("w", ">")
+        for subject in subjects:
+            system.publish(subject, "w")
+        return flow.describe(system.state)[0]
+
+    merged, plain = describe(f"a.k{i}" for i in range(MAX_SUBJECTS + 1)), describe(["a.b", "a.b"])
+    assert "a.*" in merged and merged.replace("a.*", "a.b") != plain
+
+
+def test_a_token_keeps_the_consumers_that_can_read_it_and_only_their_deliveries():
+    system = run_fleet("oslo").deliver("w", 1).deliver("w", 2, consumer="lyon-reader-0")
+    assert "c" in system.column(0)
+    assert [row[3] for row in system.rows if row[1] in ("stream", "receiver")] == ["1", "1"]
+
+
+def test_a_familys_total_is_a_lower_bound_if_a_members_is():
+    system = run_fleet("oslo").add(Many(way="pub", client="robot-0", subject="S.*.pose", count=500))
+    assert read(keyed(system.draw()), "senders/robot-*/count/0") == "20+"
+
+
+def test_a_family_lists_its_quietest_member_first():
+    system = run_fleet().add(Pub(id="c/1/99", client="robot-99", subject="S.oslo.r0"))
+    assert (
+        read(keyed(system.draw(selection="senders/robot-*")), "senders/robot-*/member/0/name") == "robot-99"
+    )
+
+
+def test_a_family_counts_the_killed_members_that_have_no_card():
+    system = run_fleet()
+    for n in range(5):
+        system.kill(f"robot-{n}")
+    marks = keyed(system.draw())
+    assert int(read(marks, "senders/robot-*/count/1")) == sum(
+        f"sender/robot-{n}" not in marks for n in range(5)
     )

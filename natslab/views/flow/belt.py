@@ -42,17 +42,8 @@ def draw_section(key: str, *elements: Element | None, **fields: object) -> Eleme
     """Return elements as a padded group with these fields, whose whole area takes clicks."""
 
     def draw_area(at: Frame) -> list[Mark]:
-        return [
-            rect(
-                f"{key}/area",
-                at.left,
-                at.top,
-                at.right - at.left,
-                at.bottom - at.top,
-                "fill ground",
-                opacity=0,
-            )
-        ]
+        size = at.right - at.left, at.bottom - at.top
+        return [rect(f"{key}/area", at.left, at.top, *size, "fill ground", opacity=0)]
 
     return boxes.group(
         key, behind(boxes.pad(boxes.stack(*elements, gap=0), PADDING, 5, PADDING, 5), draw_area), **fields

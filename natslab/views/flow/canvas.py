@@ -104,15 +104,10 @@ def draw_frame(key: str, at: Frame, colour: str, is_dashed: bool = False) -> lis
     place = (at.left, at.top, at.right - at.left, at.bottom - at.top)
     if colour not in ("flight", "dead", "retry"):
         return [rect(f"{key}/box", *place, f"edge {colour} base-ground{' dash' * is_dashed}", 10)]
+    opacity = 0.6 if colour == "flight" else 1
     return [
         rect(f"{key}/base", *place, f"fill {colour}", 10, opacity=0.08),
-        rect(
-            f"{key}/box",
-            *place,
-            f"edge {colour}{' dash' * is_dashed}",
-            10,
-            opacity=0.6 if colour == "flight" else 1,
-        ),
+        rect(f"{key}/box", *place, f"edge {colour}{' dash' * is_dashed}", 10, opacity=opacity),
     ]
 
 

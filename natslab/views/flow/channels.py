@@ -35,6 +35,11 @@ def generalize(subjects: list[str]) -> str:
     return ".".join(tokens)
 
 
+def has_wildcard(pattern: str) -> bool:
+    """Return whether a pattern stands for several subjects."""
+    return bool({"*", ">"} & {*pattern.split(".")})
+
+
 def quote_wildcards(subject: str) -> str:
     """Return a message's subject as a pattern that matches no other. In it, `*` and `>` are plain tokens."""
     if "*" not in subject and ">" not in subject:
@@ -124,7 +129,8 @@ def _add_subject(state: State, account: str, subject: str) -> str:
         others = state.channels.setdefault(OTHERS, Channel("subject", ">"))
         if subject in state.retired:  # or else more busy subjects than rows would replace each other forever
             return OTHERS
-        oldest = state.channels.pop(min(subjects, key=lambda k: (subjects[k].has_match, subjects[k].era)))
+        ranks = {k: (c.has_match or bool(_list_filters(state, c.name)), c.era) for k, c in subjects.items()}
+        oldest = state.channels.pop(min(ranks, key=ranks.__getitem__))
         remember(state.retired, oldest.name, True, MAX_CHANNELS)
         merge_channels(others, [oldest])
         for channel in (each for each in subjects.values() if overlaps(each.name, oldest.name)):

@@ -10,11 +10,10 @@ from natslab.tape.ledger.records import Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.views._consumer_rows import Status, find_status, list_consumers
 from natslab.views._families import group_by_family
-from natslab.views.flow.model import ConsumerRow
+from natslab.views.flow.model import MIN_FAMILY, ConsumerRow
 from natslab.views.flow.state import Channel, State
 
 _MAX_SCANNED = 300  # sequences that are searched for stored messages
-_MIN_FAMILY = 3
 
 
 def find_consumers(state: State, channel: Channel) -> dict[str, Consumer | None]:
@@ -48,7 +47,7 @@ def list_consumer_rows(state: State, channel: Channel, limit: int) -> list[Consu
     if len(groups) > limit:
         singled = [name for name, each in by_name.items() if name in state.of or (each and each.repeats)]
         groups = {name: [name] for name in singled}
-        groups |= group_by_family((name for name in by_name if name not in groups), _MIN_FAMILY)
+        groups |= group_by_family((name for name in by_name if name not in groups), MIN_FAMILY)
 
     def rank(label: str) -> tuple[int, ...]:
         consumers = [each for name in groups[label] if (each := by_name[name])]

@@ -42,11 +42,8 @@ def list_members(canvas: Canvas, part: Part, key: str) -> Element:
     rows = canvas.plan.map_ends()
 
     def count(name: str) -> int:
-        counts = {end: rows[end].count_by_end(name, part.is_sender).get(end, 0) for end in part.ends}
-        for end in (end for end in counts if part.is_sender and counts[end]):
-            if f"stream/{rows[end].channel.stream}" in counts:
-                counts[end] -= rows[end].channel.senders[name].shared
-        return sum(counts.values())
+        total = sum(rows[end].count_by_end(name, part.is_sender).get(end, 0) for end in part.ends)
+        return total - sum(rows[end].count_shared(name, part) for end in part.ends)
 
     ranked = sorted(((count(client.name), client) for client in part.clients), key=lambda each: each[0])
     entries = [

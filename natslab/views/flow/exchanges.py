@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from natslab._util.text import join_names, pluralize, spell_number
 from natslab.drawing.text import short_name
 from natslab.tape.observations.observation import is_user
+from natslab.views.flow.channels import has_wildcard
 from natslab.views.flow.dots import name_message
 from natslab.views.flow.model import LONG_NAME
 from natslab.views.flow.state import NEW_SCENE, Channel, Edge, Options
@@ -61,22 +62,22 @@ def _join(names: list[str], room: int = _MAX_LIST, rest: str = "") -> str:
     return f"{short_name(names[0])} and {rest or pluralize(len(names) - 1, 'other')}"
 
 
+def _find_sides(channels: list[Channel]) -> tuple[list[dict[str, Edge]], list[dict[str, Edge]]]:
+    """Return the edges of the senders and of the receivers that have taken part in an exchange."""
+    if channels[0].kind == "stream":
+        return [channels[0].senders], [channels[0].receivers]
+    origins = set(_list_origins(channels[0])).intersection(*map(_list_origins, channels))
+    return (
+        [{n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels],
+        [{n: e for n, e in c.receivers.items() if origins & e.origins.keys()} for c in channels],
+    )
+
+
 def summarize_exchange(options: Options, channels: list[Channel]) -> str:
     """Return a headline for a picture of the exchange, which counts its clients; "" if it cannot."""
-    first, origins = channels[0], set(_list_origins(channels[0]))
-    senders = _list_clients(
-        {n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels
-    )
-    receivers = _list_clients(
-        {n: e for n, e in c.receivers.items() if c.kind == "stream" or origins & e.origins.keys()}
-        for c in channels
-    )
-    if (
-        not senders
-        or "" in (*senders, *receivers)
-        or first.is_bucket
-        or (first.kind == "subject" and not receivers)
-    ):
+    first, (senders, receivers) = channels[0], map(_list_clients, _find_sides(channels))
+    is_countable = senders and "" not in (*senders, *receivers) and (receivers or first.kind == "stream")
+    if first.is_bucket or not is_countable:
         return ""
     start = "One client" if len(senders) == 1 else pluralize(len(senders), "client")
     if first.kind == "stream":
@@ -93,21 +94,19 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     first = channels[0]
     if first.kind == "stream":
         return _describe_storage(first)
-    origins = set(_list_origins(first)).intersection(*map(_list_origins, channels))
-    sent = [{n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels]
+    sent, received = _find_sides(channels)
     senders, total = _list_clients(sent), sum(edge.count for edges in sent for edge in edges.values())
     if all(c.requests == c.sent > 0 for c in channels):
         options = Options("request")
     elif "you" in senders:
         options = Options()  # a typed message is not an order
     subjects = list(dict.fromkeys("other subjects" if c.name == ">" else c.name for c in channels))
+    # A merged row's name is a pattern, to which nobody has published.
+    matching = "subjects matching " * any(map(has_wildcard, subjects))
     if not senders:
-        headline = f"{_join(_list_clients([first.receivers]))} received from {_join(subjects)}"
+        headline = f"{_join(_list_clients([first.receivers]))} received from {matching}{_join(subjects)}"
         return f"{headline}.", "natslab did not see the sender."
-    receivers = _list_clients(
-        {n: e for n, e in c.receivers.items() if origins & e.origins.keys()} for c in channels
-    )
-    if receivers:
+    if receivers := _list_clients(received):
         total = min(total, sum(channel.arrived for channel in channels))
     if len(senders) == 1:
         itself = "yourself" if senders == ["you"] else "itself"
@@ -115,9 +114,10 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     headline = f"{_join(senders)} sent {name_message(options, 0) if total == 1 else f'{options.noun}s'}"
     headline += f" to {_join(receivers)}" * bool(receivers)
     place = _join(subjects, 2 * _MAX_LIST, "others")  # a count would leave out those of a moment earlier
-    if len(headline) + len(place) < _MAX_HEADLINE:
-        return f"{headline} on {place}.", ""
-    return f"{headline}.", f"The {'subjects were' if subjects[1:] else 'subject was'} {place}."
+    if len(headline + matching + place) < _MAX_HEADLINE:
+        return f"{headline} on {matching}{place}.", ""
+    lead = "subjects matched" if matching else "subjects were" if subjects[1:] else "subject was"
+    return f"{headline}.", f"The {lead} {place}."
 
 
 def _describe_storage(channel: Channel) -> tuple[str, str]:

@@ -25,7 +25,7 @@ _ACK_COLOURS = {"ack": "done", "nak": "retry", "term": "dead", "wpi": "flight"}
 class Line(msgspec.Struct):
     """The traffic between a card and a row or server."""
 
-    style: str = "idle"  # idle (only connected), subscribed, past, crashed or active
+    style: str = "idle"  # idle (only connected), subscribed, crashed or active
     rate: float = 0.0
     has_replies: bool = False
     count: int = 0
@@ -43,7 +43,7 @@ def _choose_style(state: State, plan: Plan, client: Client, row: Row, is_sender:
         return "active" if has_traffic else ""
     if is_subscribed(state, client, channel):
         return "active" if has_traffic or options.client_slot[0] else "subscribed"
-    return "past" if has_traffic and not (options.client_slot[0] or options.is_live_system) else ""
+    return "active" if has_traffic and not (options.client_slot[0] or options.is_live_system) else ""
 
 
 def _find_lines(state: State, plan: Plan, part: Part) -> dict[str, Line]:
@@ -96,11 +96,8 @@ def draw_lines(
 
 def _draw_line(card: str, end: str, route: Route, line: Line, colour: str, is_busy: bool = False) -> Mark:
     """Return a line, with an arrowhead for its messages and one for their replies."""
-    pen, dash = (
-        Pen(f"line/{card}/{end}"),
-        {"active": "", "past": "", "crashed": " dash"}.get(line.style, " dots"),
-    )
-    has_head = line.style in ("active", "past", "crashed")
+    pen, has_head = Pen(f"line/{card}/{end}"), line.style in ("active", "crashed")
+    dash = {"active": "", "crashed": " dash"}.get(line.style, " dots")
     way = route.shorten(5) if has_head else route
     pen.path("way", way.format(), f"edge {colour}{dash}", 3 if is_busy else 1.5)
     if has_head:

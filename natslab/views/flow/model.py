@@ -9,6 +9,7 @@ from natslab.views.flow.labels import TextLine
 from natslab.views.flow.state import Channel, Client, Options
 
 LONG_NAME = 26  # characters of a subject above which the cards of its clients do not repeat it
+MIN_FAMILY = 3  # alike clients or consumers that may share a card or row
 HUB = "servers"  # the key of the servers' box, where the line of a client without traffic ends
 
 
@@ -59,6 +60,11 @@ class Row(msgspec.Struct):
     def find_end(self, consumer: str) -> str:
         """Return the key of the row that stands for a consumer; its own if there is none."""
         return next((each.key for each in self.consumers if consumer in each.names), self.key)
+
+    def count_shared(self, client: str, part: Part) -> int:
+        """Return a client's publishes here that its card already counts at a stream."""
+        edge = self.channel.senders.get(client) if part.is_sender else None
+        return edge.shared if edge and f"stream/{self.channel.stream}" in part.ends else 0
 
     def count_by_end(self, client: str, is_sender: bool) -> dict[str, int]:
         """Return a client's messages, by the key of this row or of the consumer's row that they passed."""

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from natslab._util.subjects import overlaps
 from natslab.views._families import find_family
+from natslab.views.flow.channels import OTHERS, has_wildcard
 from natslab.views.flow.consumers import find_consumers
 from natslab.views.flow.state import Channel, State
 
@@ -21,7 +22,10 @@ def select_channels(state: State) -> dict[str, Channel]:
     if not state.of:
         return recent
     named = {name: {key for key, c in recent.items() if _is_named(state, c, name)} for name in state.of}
-    keys, tokens = set().union(*named.values()), [name for name in named if not named[name]]
+    keys = {key for key, channel in recent.items() if channel.has_match}.union(*named.values())
+    tokens = {name for name in named if not (named[name] or has_wildcard(name))}
+    if any(tokens & {*subject.split(".")} for subject in state.retired):
+        keys.add(OTHERS)
     chosen = {key: c if key in keys else _select_tokens(state, c, tokens) for key, c in recent.items()}
     return {key: channel for key, channel in chosen.items() if channel}
 
@@ -32,27 +36,27 @@ def _is_named(state: State, channel: Channel, name: str) -> bool:
     members = [*channel.senders, *channel.receivers, *(find_consumers(state, channel) if subjects else ())]
     is_consumer = channel.kind == "stream" and state.ledger.find(channel.name, name) is not None
     is_family = "*" in name and name in map(find_family, members)
-    has_match = channel.has_match or any(overlaps(name, subject) for subject in subjects)
+    has_match = any(overlaps(name, subject) for subject in subjects)
     return name in (channel.name, channel.label, *members) or is_consumer or is_family or has_match
 
 
-def _select_tokens(state: State, channel: Channel, tokens: list[str]) -> Channel | None:
+def _select_tokens(state: State, channel: Channel, tokens: set[str]) -> Channel | None:
     """Return a subject that has one of the tokens, or a copy of a stream with only that traffic."""
 
     def has_token(subject: str) -> bool:
-        return any(token in tokens for token in subject.split("."))
+        return not tokens.isdisjoint(subject.split("."))
 
     if channel.kind == "subject" or not tokens:
         return channel if has_token(channel.name) else None
-    senders = {}
+    senders, is_incomplete = {}, False
     for name, edge in channel.senders.items():
-        if subjects := {subject: count for subject, count in edge.subjects.items() if has_token(subject)}:
+        subjects = {subject: count for subject, count in edge.subjects.items() if has_token(subject)}
+        # A burst is recorded under a pattern, which may hide the token.
+        is_hidden = channel.is_sampled and any(map(has_wildcard, edge.subjects.keys() - subjects))
+        is_partial = edge.is_partial or is_hidden or sum(edge.subjects.values()) < edge.count
+        is_incomplete |= is_partial
+        if subjects:
             count = sum(subjects.values())
-            # A burst is recorded under a pattern, which may hide the token.
-            is_hidden = channel.is_sampled and any(
-                {"*", ">"} & {*s.split(".")} for s in edge.subjects.keys() - subjects
-            )
-            is_partial = edge.is_partial or is_hidden or sum(edge.subjects.values()) < edge.count
             part = replace(edge, count=count, subjects=subjects, is_partial=is_partial)
             senders[name] = part if count == edge.count else replace(part, rate=0.0, problems={})
     sent = {subject for edge in senders.values() for subject in edge.subjects}
@@ -71,4 +75,6 @@ def _select_tokens(state: State, channel: Channel, tokens: list[str]) -> Channel
             receivers[name] = replace(edge, count=sum(counts.values()), consumers=counts)
     if not (senders or consumers):
         return None
-    return replace(channel, senders=senders, receivers=receivers, selected_consumers=consumers)
+    return replace(
+        channel, senders=senders, receivers=receivers, is_partial=is_incomplete, selected_consumers=consumers
+    )

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import functools
 from collections import Counter
 
 from natslab.views._accounts import has_interest
-from natslab.views._families import group_by_family, widen_pattern
+from natslab.views._families import group_by_family
+from natslab.views.flow.channels import generalize
 from natslab.views.flow.labels import (
     count_messages,
     format_total,
@@ -20,13 +20,13 @@ from natslab.views.flow.labels import (
     list_subscriptions,
     name_clients,
 )
-from natslab.views.flow.model import HUB, LONG_NAME, Part, Plan, Row
+from natslab.views.flow.model import HUB, LONG_NAME, MIN_FAMILY, Part, Plan, Row
 from natslab.views.flow.state import DEAD, Channel, Client, Edge, State
 
 MAX_CARDS = 12  # on one side, of single clients
 _MAX_NEIGHBOURS = 6  # cards at one end of a row, unless a page needs more for its controls
 _MAX_SEATS = 5  # receivers that have room for their latest message
-_MAX_FAILED, _MAX_FAMILIES, _MIN_FAMILY = 2, 4, 3
+_MAX_FAILED, _MAX_FAMILIES = 2, 4
 _MAX_SUBJECTS = 4  # lines for one row
 
 
@@ -97,7 +97,7 @@ class _Side:
         families = {
             name: [state.clients[each] for each in names]
             for name, names in alike.items()
-            if name in largest and len(names) >= _MIN_FAMILY
+            if name in largest and len(names) >= MIN_FAMILY
         }
         grouped = {client.name for family in families.values() for client in family}
         members = {end: [c for c in group if c.name not in grouped] for end, group in members.items()}
@@ -150,14 +150,13 @@ class _Side:
         for end, count in part.ends.items():
             row = self.rows[end]
             edges = [edge for c in clients if (edge := self._get_edges(row).get(c.name))]
-            if self.is_sender and not only_end and f"stream/{row.channel.stream}" in part.ends:
-                shared = sum(edge.shared for edge in edges)  # each publish is listed once
+            if shared := sum(row.count_shared(client.name, part) for client in clients):
                 count, part.count = count - shared, part.count - shared
                 if not count:
                     continue
             subjects = [subject for edge in edges if self.is_sender for subject in edge.subjects]
             via = next((f"via {entry.label}" for entry in row.consumers if entry.key == end), "")
-            text = functools.reduce(widen_pattern, subjects) if subjects else via or row.channel.label
+            text = generalize(subjects) if subjects else via or row.channel.label
             total = format_total(self.state, count, part.is_partial)
             part.lines.append((end, (text, "mono" * (" " not in text), total)))
         problems = Counter[str]()
@@ -203,14 +202,14 @@ class _Side:
         stored = {subject for edge in edges.values() for subject in edge.subjects}
         for end, count in part.ends.items():
             channel, edge = self.rows[end].channel, edges[end]
-            if edge.shared and f"stream/{channel.stream}" in part.ends:  # each publish is listed once
-                count, part.count = count - edge.shared, part.count - edge.shared
+            if shared := self.rows[end].count_shared(client.name, part):
+                count, part.count = count - shared, part.count - shared
                 if not count:
                     continue
             name = "not stored" if channel.name in stored else channel.name  # its stream came later, or went
             counts = edge.subjects if channel.kind == "stream" else {name: count}
             if len(counts) > 1 and max(map(len, counts)) > 2 * LONG_NAME:  # each would take several lines
-                counts = {functools.reduce(widen_pattern, counts): sum(counts.values())}
+                counts = {generalize(list(counts)): sum(counts.values())}
             lines = list_shares(self.state, counts, count, edge, _MAX_SUBJECTS) + list_notes([edge])
             part.lines += [(end, line) for line in lines]
 
