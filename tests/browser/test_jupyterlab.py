@@ -219,7 +219,7 @@ def test_views_escape_untrusted_text(notebook: Callable[..., Any]) -> None:
     for i in range(11):
         nb.run(i)
     page = nb.page
-    expect(page.locator(f"{STAGE}[data-view='routing'] [data-key='sentence']")).to_contain_text("<img")
+    expect(page.locator(f"{STAGE}[data-view='routing'] [data-key^='msg/']").first).to_contain_text("<img")
     for stage in page.locator(STAGE).all():
         stage.focus()
         page.keyboard.press("t")

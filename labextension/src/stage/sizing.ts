@@ -11,6 +11,8 @@ const MAX_WIDTH = 1400;
 const BASE_SCREEN_HEIGHT = 700; // in full screen, the height at which the bars are as large as in a notebook
 const MAX_NARROW_SCALE = 1.1; // a larger narrow picture would have its lower half below the window
 const PRESENTATION_SCALE = 1.4;
+const CELL_CONTEXT = 96; // px of the window that a view in a cell leaves to its command and to the next cell
+const APP_BARS = 220; // px of the screen that a browser and a notebook application take
 
 /** Sets a stage's size variables and classes from its width. A picture may be enlarged, but is never scaled down. */
 export class Sizing {
@@ -51,6 +53,10 @@ export class Sizing {
     el.style.setProperty('--edge', `${(24 * pictureScale).toFixed(2)}px`);
     el.classList.toggle('nl-narrow', width < WRAP_WIDTH * unit);
     el.classList.toggle('nl-small', width + OVERHANG < pictureWidth);
+    if (el.classList.contains('nl-in-cell')) {
+      const bars = el.offsetHeight - (el.querySelector<HTMLElement>('.nl-body')?.offsetHeight ?? 0);
+      el.style.setProperty('--tallest', `${measureWindow(el) - CELL_CONTEXT - bars}px`);
+    }
     const fitting = this.chooseLayout(width, fontScale);
     const isRoomy = this.chooseLayout(width - HYSTERESIS, fontScale) > this.available || width >= WIDTH * this.findEnlargement(fontScale) - 2;
     if (fitting < this.available || isRoomy) {
@@ -69,4 +75,10 @@ export class Sizing {
     const fitting = STEP * Math.floor((width / this.findEnlargement(fontScale) + OVERHANG) / STEP);
     return Math.max(MIN_WIDTH, Math.min(WIDTH, fitting));
   }
+}
+
+/** Return the height in px of the part of the window in which the notebook scrolls. */
+function measureWindow(el: HTMLElement): number {
+  // In Colab and VS Code, an output has a frame that is as high as its content.
+  return el.closest('.jp-WindowedPanel-outer')?.clientHeight ?? (window.top === window ? innerHeight : screen.availHeight - APP_BARS);
 }
