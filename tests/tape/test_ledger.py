@@ -14,7 +14,7 @@ from natslab.tape.observations import observe
 from natslab.tape.observations.context import Context
 from natslab.tape.reports import decode_report
 from natslab.tape.tape import Tape
-from natslab.views import acks, deadletters, kv, queue, stream
+from natslab.views import acks, deadletters, kv, queue, routing, stream
 from natslab.views.stream.jobs import find_wait
 from natslab.why.answers import ask
 from natslab.why.history import History
@@ -252,7 +252,7 @@ def test_a_view_that_draws_no_history_keeps_little_of_it():
     story.deliver(*range(1, 301))
     story.answer("ack", *range(101, 301))
     story.deliver(301)
-    record = story.read(queue).ledger.find("ORDERS", "billing")
+    record = story.read(routing).ledger.find("ORDERS", "billing")
     assert (record.waiting, len(story.cells)) == (101, 301)
     assert len(record.cells) <= record.waiting + MIN_TRACKED
 

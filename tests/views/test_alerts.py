@@ -112,7 +112,7 @@ def test_simple_level_fits_twelve_rules():
 
 
 def test_a_fault_whose_label_has_no_room_is_explained_below_the_board():
-    words = "the disk of the second server is full and cannot be written to"
+    words = "a long label " * 4 + "ends"
     replay = evaluate(Replay(alerts)).add(Mark(what="fault", text=words), after=1)
     evaluate(replay.add(Mark(what="fault", text="fixed"), after=1), 95, ["n1"], after=2)
     marks = keyed(alerts.draw(replay.state))
