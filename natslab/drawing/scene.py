@@ -197,6 +197,7 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     servers: list[tuple[str, str]] = []  # (name, state) as at the shown time
     sources: str = ""  # "seen by the server's message trace"
     sentence: list[tuple[str, str]] = []  # runs of the headline; add no type classes but mono
+    caption: str = ""  # the headline with the names that it leaves to the marks; "" if it leaves none
     note: list[tuple[str, str]] = []  # runs of the second line
     marks: list[Mark] = []
     flights: list[Flight] = []
@@ -204,6 +205,11 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     controls: list[Action] = []  # buttons under the picture, in live views only
     leads: str = ""  # the group whose leaders the scrubber shows as bands
     burst: Burst | None = None
+
+    @property
+    def headline(self) -> str:
+        """The headline as plain text, for readers who do not see the picture."""
+        return self.caption or "".join(text for text, _ in self.sentence)
 
 
 def walk(marks: Iterable[Mark]) -> Iterator[Mark]:

@@ -51,7 +51,7 @@ def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureF
     if player.name in _LOG_VIEWS | _POLLED_VIEWS:
         return PictureFacts()
     state, scene = player.at(Position(n)), player.scene(Position(n), detail=is_detailed)
-    headline, note = ("".join(text for text, _ in runs) for runs in (scene.sentence, scene.note))
+    headline, note = scene.headline, "".join(text for text, _ in scene.note)
     summary = player.view.describe(state)[0]
     ledger: Ledger = state.ledger
     figures = _read_consumers(ledger) if player.name == "acks" else {}

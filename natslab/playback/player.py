@@ -182,12 +182,12 @@ class Player(Reader):
         if isinstance(n, Captioned) and (n.is_opening or n.sentences) and not hasattr(self.view, "NARRATED"):
             state.mode = "live"  # when paused, a view may describe its own latest step instead of its state
             present: Scene = self.view.draw(state)
-            scene.sentence, scene.note = present.sentence, present.note
+            scene.sentence, scene.caption, scene.note = present.sentence, present.caption, present.note
         if sentences := self._find_sentences(state, n):
             own = "".join(text for text, _ in scene.sentence)
             is_redundant = not getattr(self.view, "DESCRIBES_STATE", True)
             headline, note = lay_out(sentences, "" if is_redundant else own)
-            scene.sentence, scene.note = [(headline, "")], [(note, "")] * bool(note)
+            scene.sentence, scene.caption, scene.note = [(headline, "")], "", [(note, "")] * bool(note)
         if isinstance(n, Captioned) and n.remark:
             scene.note = [(n.remark, "")]
 
@@ -221,10 +221,10 @@ class Player(Reader):
             return story and msgspec.msgpack.decode(self._encoder.encode(story), type=Story)
 
     def headline(self, n: int) -> str:
-        """Return the headline that a lesson's pane shows at first, right after event `n`."""
+        """Return the headline of a lesson's pane right after event `n`, for use without its picture."""
         if not self.has_simple_level:
             return self.describe(n)[0]
-        return "".join(text for text, _ in self.scene(n, detail=False).sentence)
+        return self.scene(n, detail=False).headline
 
     def step_words(self, n: int) -> str:
         """Return the view's words for its latest visible change as of event `n`, or else its headline."""

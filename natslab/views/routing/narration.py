@@ -71,10 +71,13 @@ def _find_changed(state: State) -> Subscription | None:
     return sub if sub is not None and max(sub.spans[-1]) > _find_last_publish(state) else None
 
 
-def narrate(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
-    """Return the picture's headline, which describes the latest change, and its note."""
+def narrate(state: State, shown: Shown, *, is_drawn: bool = True) -> tuple[list[Run], list[Run]]:
+    """Return the picture's headline, which describes the latest change, and its note.
+
+    Unless `is_drawn`, the headline also names what the picture would show.
+    """
     sentence, note = _describe_shown(state, shown)
-    sentence = _omit_drawn(sentence)
+    sentence = _omit_drawn(sentence) if is_drawn else sentence
     sub = _find_changed(state)
     if sub is None or state.selection == shown.key or state.is_attached or shown.differs:
         return sentence, note

@@ -56,6 +56,7 @@ def draw(state: State) -> Scene:
     sources = SOURCES if len(state.servers) < 2 else SOURCES.replace("server's", "servers'")
     scene = blank_scene(state, "routing", TITLE, "counted by the lab's clients" if shown.burst else sources)
     scene.sentence, scene.note = narrate(state, shown)
+    scene.caption = "".join(text for text, _ in narrate(state, shown, is_drawn=False)[0])
     publisher, branches = _draw_cards(state, shown)
     indented = (boxes.pad(each.element, GUTTER * (1 + (each.source != shown.key))) for each in branches)
     drawing = boxes.stack(publisher, *indented, *_draw_remarks(state, shown), gap=7)

@@ -12,6 +12,8 @@ from natslab.tools.snippets.launching import check
 from natslab.tools.snippets.report import format_report
 from natslab.tools.snippets.source import Source
 from tests.kit.waiting import wait_until
+from tests.kit.wording import mentions
+from tests.views.pictures import keyed
 
 pytestmark = pytest.mark.slow
 
@@ -245,7 +247,5 @@ def test_a_prefetch_that_is_too_fast_to_follow_gets_no_false_count(own):
         "natslab snippet --wait 60s",
         'await (await js.pull_subscribe("j", "c")).fetch(600, 30)\nawait nc.close()',
     )
-    assert re.search(
-        r"holds #1 to 600|600 unacked|\d\+ unacked",
-        str(own.view("acks").player.scene(own.tape.head, detail=False)),
-    )
+    worker = keyed(own.view("acks").player.scene(own.tape.head, detail=False))["worker/J/c/snippet"]
+    assert worker.state["deliveries"] == 600 or mentions(worker.title, "at least")
