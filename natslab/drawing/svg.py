@@ -36,7 +36,7 @@ _TEXTURES = {
 
 
 class _Context(NamedTuple):
-    """What the markup of a mark depends on: the theme, the tape time, and its parent's colours."""
+    """The inputs of a mark's markup: the theme, the tape time, and its parent's colours."""
 
     theme: str
     now: float = 0.0

@@ -1,4 +1,4 @@
-"""What the summary and the table of the acks view cover: one stream, and some consumers and messages."""
+"""The scope of the acks view's summary and table: one stream, and some consumers and messages."""
 
 from __future__ import annotations
 

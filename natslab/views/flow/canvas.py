@@ -1,4 +1,4 @@
-"""What all elements of the flow view's picture share, and a few additions to the layout kit."""
+"""The shared context of the flow view's elements, and a few additions to the layout kit."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the flow view draws, without any positions: rows within the servers, and cards of clients."""
+"""The flow view's content without positions: rows within the servers, and cards of clients."""
 
 from __future__ import annotations
 

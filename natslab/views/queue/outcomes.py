@@ -1,4 +1,4 @@
-"""What has become of the messages that each member got, in the words and colours of the other views."""
+"""The outcomes of each member's messages, in the words and colours of the other views."""
 
 from __future__ import annotations
 

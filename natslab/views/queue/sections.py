@@ -1,4 +1,4 @@
-"""What More detail adds to the queue view: the fair shares, and how long each worker takes."""
+"""The queue view's sections under More detail: the fair shares, and each worker's time to ack."""
 
 from __future__ import annotations
 

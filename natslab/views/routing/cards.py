@@ -30,7 +30,7 @@ NAME_COLUMN, COUNT_COLUMN = 290.0, 110.0
 
 @dataclass
 class Grid:
-    """What the cards of one scene share, so that their tokens line up."""
+    """The token columns that all cards of one scene share, so that their tokens line up."""
 
     width: int  # of the scene
     columns: list[float]
