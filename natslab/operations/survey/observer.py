@@ -84,6 +84,8 @@ class Observer:
             await identifying
         finally:
             identifying.cancel()
+        if USER_INFO in self.timed_out:  # the server has answered the flush, so it may only have been slow
+            await self._identify()
         # No report names the system account, but only there does this request get a reply.
         self.system = bool(await self.request("$SYS.REQ.SERVER.PING.VARZ")) if system is None else system
 

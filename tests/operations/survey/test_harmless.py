@@ -8,6 +8,7 @@ import secrets
 from concurrent.futures import ThreadPoolExecutor
 
 import nats.micro
+import psutil
 import pytest
 
 import natslab.commands.run  # noqa: F401  (fills the tree of commands)
@@ -16,7 +17,7 @@ from natslab.clients.workload import ignore
 from natslab.commands.common.registry import NATS
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.operations.survey.observer import Observer
+from natslab.operations.survey.observer import TIMEOUT, Observer
 from natslab.views._contract import list_views as view_names
 from tests.kit.external_nats import PASSWORD, ExternalNats, go, until
 from tests.kit.refusals import refused
@@ -384,6 +385,30 @@ def test_user_info_reply_from_a_leafnode_is_ignored(deployment):
             assert observer.may("$JS.API.STREAM.LIST") and not observer.may("orders.new")
 
     run(identify())
+
+
+def test_permissions_are_read_from_a_server_that_pauses_for_longer_than_the_timeout(deployment):
+    deployment.start()
+    server = psutil.Process(deployment.processes["e1"].pid)
+
+    async def identify():
+        client = await deployment.connect(user="viewer", inbox_prefix=INBOX)
+        publish = client.publish
+
+        async def pause_and_publish(*args):
+            client.publish = publish
+            server.suspend()
+            asyncio.get_running_loop().call_later(TIMEOUT + 0.2, server.resume)
+            await publish(*args)
+
+        client.publish = pause_and_publish
+        observer = Observer(client)
+        await observer.start(system=False)
+        return observer
+
+    observer = run(identify())
+    assert observer.account == "SHOP"
+    assert observer.may("$JS.API.STREAM.LIST") and not observer.may("orders.new")
 
 
 @pytest.mark.parametrize("system", ["admin", None])
