@@ -11,7 +11,7 @@ import { Panel, Widget } from '@lumino/widgets';
 import { runInBackground } from './background';
 import { bufferEarlyDigits } from './card/early-digits';
 import { renderSavedCard, serializeCard } from './card/saved';
-import { BUTTONS_MIME, CARD_MIME } from './mime';
+import { BUTTONS_MIME, CARD_MIME, SVG_MIME } from './mime';
 import type { KernelLinks } from './panel/links';
 import { h } from './stage/dom';
 import { isDarkTheme } from './stage/theme';
@@ -19,7 +19,6 @@ import { IWorkbench } from './tokens';
 
 export const VIEW_MIME = 'application/vnd.natslab.view+json';
 export const WIDGET_MIME = 'application/vnd.jupyter.widget-view+json';
-const SVG_MIME = 'image/svg+xml';
 const SAVE_TIMEOUT_MS = 1500; // how long saving a notebook waits for the static images
 const POLL_INTERVAL_MS = 50; // between checks for the ipywidgets renderer
 

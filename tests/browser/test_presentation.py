@@ -43,7 +43,7 @@ def test_code_cards_and_pictures_are_large_on_a_projector(notebook: Callable[...
     one.run(1)
     large(".nl-card", 17)
     one.run(2)
-    page.wait_for_function("() => 11 * document.querySelector('.jp-RenderedSVG img')?.width / 900 >= 14")
+    page.wait_for_function("() => 12 * document.querySelector('.jp-RenderedSVG img')?.width / 600 >= 14")
     one.run(3)
     large(".nl-picture", 14)
     page.locator(".natslab.nl").press("p")

@@ -9,6 +9,7 @@ import { DockLayout, DockPanel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS, PLAYGROUND_ID } from '../ids';
 import { hasPictures, isOrdinary } from '../lesson/recognition';
+import { SVG_MIME } from '../mime';
 import { opensView } from '../notebook/magics';
 import { addToRequests } from '../notebook/requests';
 import type { KernelLinks } from '../panel/links';
@@ -19,8 +20,8 @@ import { openStorage } from '../stage/storage';
 import { IWorkbench } from '../tokens';
 import { LessonPane } from './pane';
 import { paneHosts, PictureStrip } from './strip';
+import { SafeSvg } from './untrusted';
 
-const SVG_MIME = 'image/svg+xml';
 const CLOSED_KEY = 'natslab:pane-closed';
 const PANE_KEY = 'natslab_pane'; // see natslab/frontend.py
 const MIN_WINDOW_WIDTH = 1100; // pixels; in a narrower window, pictures stay in the notebook
@@ -256,8 +257,8 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       if (svg) {
         const host = { changed, pane: () => (pane?.isVisible && pane.lesson?.context === context ? pane : null) };
         paneHosts.set(context, host);
-        const createRenderer: typeof svg.createRenderer = options => new PictureStrip(svg.createRenderer(options), host, trans);
-        rendermime.addFactory({ ...svg, createRenderer }, rendermime.getRank(SVG_MIME));
+        const createRenderer: typeof svg.createRenderer = options => new PictureStrip(new SafeSvg(() => svg.createRenderer(options), rendermime), host, trans);
+        rendermime.addFactory({ ...svg, safe: true, createRenderer }, rendermime.getRank(SVG_MIME));
       }
     });
   }

@@ -102,7 +102,6 @@ export class Flights {
         this.animateGroup(group);
       }
     }
-    this.numberBadges();
   }
 
   /** Show a paced dot from its departure to its arrival, unless nothing may move. */
@@ -212,7 +211,7 @@ export class Flights {
     });
   }
 
-  /** Store `flight` in the dot and rebuild its circle, sign, failure cross, badge and label. */
+  /** Store `flight` in the dot and rebuild its circle, sign, failure cross and label. */
   private renderDot(dot: Dot, flight: Flight): void {
     dot.flight = flight;
     const { el } = dot;
@@ -235,25 +234,11 @@ export class Flights {
       const state = classes.split(' ').filter(c => c !== 'fill' && c !== 'edge').join(' ');
       parts.push(s('path', { d, class: `nl-cross ${state}`, 'stroke-width': 2 }));
     }
-    parts.push(s('text', { class: 'nl-badge middle', y: 4, 'aria-hidden': 'true' }));
     if (flight.label) {
       const text = s('tspan', { class: 't12 w6' }, printable(flight.label));
       parts.push(s('text', { class: 'middle halo', y: formatNumber(-r - 7) }, text));
     }
     el.replaceChildren(...parts);
-  }
-
-  /** Number the dots' badges by start time, which shows their order when motion is reduced. Of dots in one place, only the latest has one. */
-  private numberBadges(): void {
-    const inOrder = [...this.dots.values()].filter(dot => !dot.flight.seconds).sort((a, b) => a.flight.t0 - b.flight.t0);
-    const latestAt = new Map(inOrder.map(dot => [`${dot.flight.x} ${dot.flight.y}`, dot]));
-    inOrder.forEach((dot, i) => {
-      const badge = dot.el.querySelector('.nl-badge');
-      const text = latestAt.get(`${dot.flight.x} ${dot.flight.y}`) === dot ? String(i + 1) : '';
-      if (badge && badge.textContent !== text) {
-        badge.textContent = text;
-      }
-    });
   }
 }
 

@@ -298,16 +298,13 @@ def test_picture_in_a_pane_does_not_pulse_with_its_height(open_stage):
     assert shown_height(130, "paused") == 130
 
 
-def test_reduced_motion_shows_numbers_instead_of_travel(open_stage):
+def test_reduced_motion_puts_dots_at_their_destination_without_text(open_stage):
     stage = open_stage(full(scene(brick("a", 50))), calm=True)
     two = [flight("late", t0=2.0, t1=2.1, y=250), flight("early")]
     message = delta(2, brick("a", 450), flights=msgspec.to_builtins(two))
     assert stage.page.evaluate(PLACES, [message, "early", 2]) == [710, 710]
     assert stage.attribute("a", "x") == "450"
-    badge = stage.page.locator("[data-key=early] .nl-badge")
-    assert badge.is_visible()
-    assert badge.text_content() == "1"
-    assert stage.page.locator("[data-key=late] .nl-badge").text_content() == "2"
+    assert stage.page.locator("[data-key=late]").text_content() == ""  # a number in a dot names a message
 
 
 # --- untrusted text ---------------------------------------------------------------------------

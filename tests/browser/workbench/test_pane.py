@@ -5,7 +5,7 @@ import shutil
 
 import nbformat
 import pytest
-from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 from playwright.sync_api import expect
 
 from natslab.course.authoring.outputs import KERNEL_METADATA
@@ -104,6 +104,23 @@ def test_pictures_stay_inline_in_a_narrow_window_and_after_the_pane_was_closed(n
     expect(image).to_be_visible()
     notebook("01-publish-subscribe.ipynb")
     expect(pane).to_have_count(0)
+
+
+def test_untrusted_notebook_shows_natslabs_pictures_but_no_other_svg(notebook, jupyter):
+    script = '<script>top.ran = 1</script><image href="x" onerror="top.ran = 1"/>'
+    foreign = f'<svg xmlns="http://www.w3.org/2000/svg" width="40" height="20">{script}</svg>'
+    outputs = [
+        new_output("display_data", {"image/svg+xml": svg, "text/plain": text})
+        for svg, text in [(foreign.replace("<svg", '<svg class="natslab"'), "ours"), (foreign, "theirs")]
+    ]
+    cells = [new_code_cell("", outputs=[output]) for output in outputs]
+    nbformat.write(new_notebook(cells=cells, metadata=KERNEL_METADATA), jupyter.docs / "restored.ipynb")
+    restored = notebook("restored.ipynb")
+    expect(restored.cell(0).locator("img")).to_have_js_property("naturalWidth", 40)
+    expect(restored.cell(0)).not_to_contain_text("ours")
+    expect(restored.cell(1)).to_contain_text("theirs")
+    expect(restored.cell(1).locator("img")).to_have_count(0)
+    assert restored.page.evaluate("window.ran") is None
 
 
 def test_lesson_that_is_opened_after_a_click_in_the_pane_does_not_cover_it(notebook, path, jupyter):
