@@ -33,23 +33,33 @@ export class Header {
     { type: 'button', class: 'nl-dock nl-screen', 'aria-label': 'Full screen', 'aria-pressed': 'false', title: 'Full screen (P)' },
     createIcon('M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10', 16)
   );
+  private layer = s('g');
   private marks: Layer;
+  private buttons: HTMLElement;
 
-  constructor(context: RenderContext, zoomButtons: HTMLElement) {
-    const layer = s('g');
-    this.marks = new Layer(layer, context, null, false);
-    this.picture = s('svg', { class: 'nl-head-picture', role: 'presentation' }, layer);
-    this.el = h(
-      'div',
-      { class: 'nl-header' },
-      this.picture,
-      h('div', { class: 'nl-header-buttons' }, zoomButtons, this.legend, this.table, this.dock, this.fullscreen)
-    );
+  constructor(context: RenderContext, zoomButtons: HTMLElement, signal: AbortSignal) {
+    this.marks = new Layer(this.layer, context, null, false);
+    this.picture = s('svg', { class: 'nl-head-picture', role: 'presentation' }, this.layer);
+    this.buttons = h('div', { class: 'nl-header-buttons' }, zoomButtons, this.legend, this.table, this.dock, this.fullscreen);
+    this.el = h('div', { class: 'nl-header' }, this.picture, this.buttons);
+    const observer = new ResizeObserver(() => this.hideCovered());
+    observer.observe(this.el);
+    observer.observe(this.buttons);
+    signal.addEventListener('abort', () => observer.disconnect(), { once: true });
   }
 
   /** Replace the header's marks. */
   show(marks: Mark[]): void {
     this.marks.replace(marks);
+    this.hideCovered();
+  }
+
+  /** Hide each mark that the buttons would cut. The kernel cannot know which buttons there are. */
+  private hideCovered(): void {
+    const { left } = this.buttons.getBoundingClientRect();
+    for (const mark of this.layer.children) {
+      (mark as SVGElement).style.visibility = mark.getBoundingClientRect().right > left ? 'hidden' : '';
+    }
   }
 
   /** Set the header's viewBox to the scene's width. */

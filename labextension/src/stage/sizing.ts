@@ -11,7 +11,8 @@ const MAX_WIDTH = 1400;
 const BASE_SCREEN_HEIGHT = 700; // in full screen, the height at which the bars are as large as in a notebook
 const MAX_NARROW_SCALE = 1.1; // a larger narrow picture would have its lower half below the window
 const PRESENTATION_SCALE = 1.4;
-const CELL_CONTEXT = 96; // px of the window that a view in a cell leaves to its command and to the next cell
+const MAX_BAR_PICTURE_SCALE = 1.3; // in full screen, where a tall picture is not enlarged, a legend stays smaller than its headline
+const CELL_CONTEXT = 72; // px of the window that a view in a cell leaves to its command and to the next cell
 const APP_BARS = 220; // px of the screen that a browser and a notebook application take
 
 /** Sets a stage's size variables and classes from its width. A picture may be enlarged, but is never scaled down. */
@@ -47,6 +48,7 @@ export class Sizing {
     el.style.setProperty('--widest', `${Math.round(MAX_WIDTH * Math.max(1, fontScale))}px`);
     el.style.setProperty('--natural', `${pictureWidth}px`);
     el.style.setProperty('--picture', maxScale === Infinity ? 'none' : `${Math.round(maxScale * pictureWidth)}px`);
+    el.style.setProperty('--bar-picture', `${Math.round(Math.min(unit, MAX_BAR_PICTURE_SCALE * this.findEnlargement(fontScale)) * pictureWidth)}px`);
     el.style.setProperty('--enlarged', String(this.findEnlargement(fontScale)));
     el.style.setProperty('--u', `${unit.toFixed(4)}px`);
     // The bars use the same margin as the picture.

@@ -118,7 +118,7 @@ export class Stage {
     this.crossGesture = new CrossGesture(this.picture, () => this.isLive, signal);
     // The header and the legend get their own key index, so that lookups in the picture do not find their marks.
     const barContext = { ...this.picture.context, itemByKey: new Map<string, MarkItem>() };
-    this.header = new Header(barContext, this.picture.zoom.el);
+    this.header = new Header(barContext, this.picture.zoom.el, signal);
     this.legend = new Legend(barContext, signal);
     this.banner = new RewindBanner(signal);
     this.notice = new CommandNotice(signal);

@@ -14,6 +14,7 @@ from natslab.drawing.shapes import px
 MAX_TRIANGLE = 3  # up to this many servers, the links are straight and have room for labels
 MAX_CARD = 300.0  # pixels
 _MIDDLE = 0.22  # share of the width between the two columns of cards
+_LINK_AREA = 41_000  # square pixels inside a triangle: wider links are flatter, and still have room for labels
 
 
 class Curve(NamedTuple):
@@ -49,7 +50,7 @@ def _blend(p: Point, q: Point, share: float) -> Point:
 
 
 def arrange(cards: Sequence[Element], rise: float = 76) -> Element:
-    """Return the cards in two columns, with an odd one on top. In a triangle, the gap is `rise` pixels."""
+    """Return the cards in two columns, with an odd one on top. A triangle's gap is up to `rise` pixels."""
     top, rest = cards[: len(cards) % 2], cards[len(cards) % 2 :]
 
     def measure(available: float) -> Block:
@@ -57,7 +58,7 @@ def arrange(cards: Sequence[Element], rise: float = 76) -> Element:
         pairs = zip(rest[::2], rest[1::2], strict=True)
         rows = (boxes.row((a, width), (None, None), (b, width), gap=0, align=None) for a, b in pairs)
         head = (boxes.row((None, None), (card, width), (None, None), gap=0) for card in top)
-        gap = rise if len(cards) <= MAX_TRIANGLE else 10
+        gap = min(rise, _LINK_AREA // available) if len(cards) <= MAX_TRIANGLE else 10
         return boxes.stack(*head, boxes.stack(*rows, gap=8), gap=gap)(available)
 
     return measure

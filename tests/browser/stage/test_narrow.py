@@ -6,6 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 from msgspec.structs import replace
+from playwright.sync_api import expect
 
 from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import legend_marks
@@ -71,6 +72,33 @@ def test_narrow_layout_is_fully_visible(open_stage, width, layout, servers):
     assert stage.page.evaluate(UNDER) == []
     assert stage.page.evaluate(SMALLEST) >= 12
     assert stage.errors == []
+
+
+def test_the_zoom_buttons_cut_no_part_of_the_header(open_stage):
+    scene = replace(picture(3, 600), lab="payments-staging")
+    stage = open_stage(full(scene), width=600)
+    lab = stage.page.locator("[data-key='head/lab']")
+    expect(lab).to_be_visible()
+    stage.root.hover()
+    expect(lab).to_be_hidden()
+    expect(stage.page.locator("[data-key='head/name']")).to_be_visible()
+    stage.page.mouse.move(0, 0)
+    expect(lab).to_be_visible()
+
+
+def test_full_screen_keeps_the_legend_smaller_than_the_headline(open_stage):
+    rig = Rig(5).healthy()
+    rig.state.detail, rig.state.width = True, WIDTH
+    stage = open_stage(full(raft.draw(rig.state)))
+    stage.page.set_viewport_size({"width": 1920, "height": 1080})
+    stage.root.press("p")
+    stage.wait("document.querySelector('.nl-full')?.clientHeight === innerHeight")
+    stage.page.evaluate("nextFrame(4)")
+    legend, headline = (
+        stage.page.locator(f"{part} text").first.bounding_box()["height"]
+        for part in (".nl-legend-picture", "[data-key=sentence]")
+    )
+    assert legend < headline
 
 
 def test_renderer_draws_the_same_marks_as_the_svg(open_stage):
