@@ -61,9 +61,7 @@ _EXPLANATIONS = {
 }
 
 
-def _names_run(
-    entry: Entry, show: Callable[[str], str] = lambda name: short_name(name), limit: int = 4
-) -> Run:
+def _names_run(entry: Entry, show: Callable[[str], str] = short_name, limit: int = 4) -> Run:
     """Return a bold run that lists up to `limit` of an entry's items, formatted by `show`, plus "N more"."""
     shown = [show(item) for item in entry.items[:limit]]
     omitted = entry.affected._replace(n=entry.affected.n - len(shown))

@@ -63,11 +63,6 @@ def _describe_empty(state: State) -> tuple[str, str]:
     )
 
 
-def _short(stream: str) -> str:
-    """Return a stream name shortened to 24 characters for use in a sentence."""
-    return short_name(stream)
-
-
 def _headline(state: State, links: list[Link]) -> str:
     """Return the headline for the most urgent link: a problem, lag, spared messages, or all caught up."""
     active = [li for li in links if li.cut == math.inf]
@@ -75,7 +70,7 @@ def _headline(state: State, links: list[Link]) -> str:
     if broken:
         link = min(broken, key=lambda li: (bool(cut_off_reason(state, li)), -behind(state, li)))
         suffix = f" {pluralize(len(broken), 'copy', 'copies')} have problems." if len(broken) > 1 else ""
-        start = f"{_short(link.copy)} cannot copy from {_short(link.origin)}"
+        start = f"{short_name(link.copy)} cannot copy from {short_name(link.origin)}"
         if cut_off_reason(state, link):
             start = _describe_cut_off(state, link)
         return first_short(f"{start}: {link_problem(state, link)}.{suffix}", f"{start}.{suffix}")
@@ -83,24 +78,25 @@ def _headline(state: State, links: list[Link]) -> str:
     if lagging:
         link, count = lagging[0], pluralize(behind(state, lagging[0]), "message")
         suffix = f"; {len(lagging)} copies are behind" if len(lagging) > 1 else ""
-        return f"{_short(link.copy)} is {count} behind {_short(link.origin)}{suffix}."
+        return f"{short_name(link.copy)} is {count} behind {short_name(link.origin)}{suffix}."
     kept = sorted((li for li in active if spared(state, li)), key=lambda li: -spared(state, li))
     if kept:
         link = kept[0]
         count = count_spared(state, link).format("message")
-        return f"{_short(link.copy)} still stores {count} that {_short(link.origin)} no longer has."
+        return f"{short_name(link.copy)} still stores {count} that {short_name(link.origin)} no longer has."
     cut = [li for li in links if li.cut < math.inf]
     if cut and not active:
         link = max(cut, key=lambda li: li.cut)
-        return f"{_short(link.copy)} is now an independent stream and no longer copies {_short(link.origin)}."
+        copy, origin = short_name(link.copy), short_name(link.origin)
+        return f"{copy} is now an independent stream and no longer copies {origin}."
     if len(active) == 1:
         return f"{_describe_caught_up(state, active[0])}."
     copies, origins = (
         [*dict.fromkeys(li.copy for li in active)],
         dict.fromkeys(li.origin for li in active),
     )
-    start = f"{join_names(map(_short, copies))} {'are' if copies[1:] else 'is'} caught up"
-    return first_short(f"{start} with {join_names(map(_short, origins))}.", "Every copy is caught up.")
+    start = f"{join_names(map(short_name, copies))} {'are' if copies[1:] else 'is'} caught up"
+    return first_short(f"{start} with {join_names(map(short_name, origins))}.", "Every copy is caught up.")
 
 
 def cut_off_reason(state: State, link: Link) -> str:
@@ -111,7 +107,7 @@ def cut_off_reason(state: State, link: Link) -> str:
 
 def _describe_cut_off(state: State, link: Link) -> str:
     """Return a clause saying how many of the origin's messages a cut-off copy has."""
-    copy, origin = _short(link.copy), _short(link.origin)
+    copy, origin = short_name(link.copy), short_name(link.origin)
     total = stream_of(state, link.origin).messages
     lag = min(behind(state, link), total)
     if not can_compute_lag(state, link):
@@ -126,8 +122,8 @@ def _describe_caught_up(state: State, link: Link) -> str:
     copy = stream_of(state, link.copy)
     count = pluralize(copy.messages, "message")
     if link.mirror:
-        return f"{_short(link.copy)} mirrors {_short(link.origin)} and is caught up, with {count}"
-    return f"{_short(link.copy)} sources from {_short(link.origin)} and is caught up, with {count}"
+        return f"{short_name(link.copy)} mirrors {short_name(link.origin)} and is caught up, with {count}"
+    return f"{short_name(link.copy)} sources from {short_name(link.origin)} and is caught up, with {count}"
 
 
 def _notes(state: State, links: list[Link]) -> Iterator[str]:
@@ -137,18 +133,19 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     yield describe_staleness(state, [stream_of(state, name).place for name in names], names)
     stale = [li for li in active if cut_off_reason(state, li) and behind(state, li) > li.lag]
     if stale:
-        place, origin = stream_of(state, stale[0].copy).place, _short(stale[0].origin)
+        place, origin = stream_of(state, stale[0].copy).place, short_name(stale[0].origin)
         yield (
             f"{place} still reports a lag of {format_int(stale[0].lag)} because it cannot see new "
             f"messages in {origin}."
         )
     if skipping := next((li for li in active if is_ahead(state, li)), None):
         yield (
-            f"{_short(skipping.copy)} skips the new origin's messages up to sequence "
+            f"{short_name(skipping.copy)} skips the new origin's messages up to sequence "
             f"{format_int(skipping.skips)}."
         )
     elif stray := next((li for li in active if find_foreign_domain(state, li) is not None), None):
-        yield f"To copy from another domain, {_short(stray.copy)} needs that domain's API prefix as external."
+        copy = short_name(stray.copy)
+        yield f"To copy from another domain, {copy} needs that domain's API prefix as external."
     elif any(link_problem(state, li) for li in active):
         unreachable = any(cut_off_reason(state, li) for li in active)
         yield (
@@ -158,10 +155,8 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
         )
     mirrors = {li.copy for li in active if li.mirror}
     if bounce := next((b for b in reversed(state.bounces) if b.stream in mirrors), None):
-        client = short_name(bounce.client) or "A client"
-        yield (
-            f"{client} tried to write to {_short(bounce.stream)}, which rejected it with error {bounce.code}."
-        )
+        client, stream = short_name(bounce.client) or "A client", short_name(bounce.stream)
+        yield f"{client} tried to write to {stream}, which rejected it with error {bounce.code}."
     if find_loops(state):
         yield "These streams copy each other, and only their filters stop messages from looping."
     kept = [li for li in active if spared(state, li)]
@@ -175,12 +170,12 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     lagging = [li for li in active if behind(state, li)]
     unexplained = [li for li in lagging if not link_problem(state, li)]
     if stalled := next((li for li in unexplained if _is_stalled(state, li)), None):
-        yield f"natslab has not seen {_short(stalled.copy)} copy lately, but its server reports no error."
+        yield f"natslab has not seen {short_name(stalled.copy)} copy lately, but its server reports no error."
     elif unexplained:
         yield "Messages are copied after the publisher receives its PubAck, so there is always some lag."
     cut = [li for li in links if li.cut < math.inf]
     if cut and cut[-1].mirror and active:
-        yield f"{_short(cut[-1].copy)} was promoted and now accepts direct writes."
+        yield f"{short_name(cut[-1].copy)} was promoted and now accepts direct writes."
     has_mirror, has_source = any(li.mirror for li in active), any(not li.mirror for li in active)
     if has_mirror and has_source:
         yield "A mirror keeps the origin's sequence numbers; a sourcing stream assigns new ones."

@@ -212,7 +212,7 @@ class _Canvas:
                 )
         since = self.state.now - RECENTLY
         recent = [f for f in flights if (f.t1 or f.t0) >= since][-8:]
-        # At rest, no two share a place: reduced motion shows a number in each.
+        # At rest, no two share a place, so that a static picture shows each.
         resting: set[tuple[float, float]] = set()
         for flight in recent:
             if (flight.x, flight.y) in resting or flight.delay:
