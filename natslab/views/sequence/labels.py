@@ -5,13 +5,15 @@ from __future__ import annotations
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views.sequence.state import Step, short_subject
 
+BUFFERED = " (buffered)"  # ends the label of a publish that waits in a client without a connection
 MIN_PAYLOAD = 8  # characters of a payload that a label shows at least
 _MAX_CONTEXT = 80  # characters of a subject on each side of an ID
 
 
 def _split_fate(step: Step) -> tuple[str, str]:
     """Return a step's label, and apart from it a remark such as " (lost)"."""
-    label, bracket, fate = step.label.partition(" (") if step.lost else (step.label, "", "")
+    has_fate = step.lost or step.label.endswith(BUFFERED)
+    label, bracket, fate = step.label.partition(" (") if has_fate else (step.label, "", "")
     return label, bracket + fate
 
 

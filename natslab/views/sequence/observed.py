@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import groupby
+
 from msgspec.structs import replace
 
 from natslab._util.subjects import matches
@@ -9,6 +11,7 @@ from natslab.drawing.text import SENTENCE, sanitize_text, short_name
 from natslab.tape.observations import Observation, Significance, merge_similar
 from natslab.views._notes import fill_note
 from natslab.views._stories import OUTAGES
+from natslab.views.sequence.labels import BUFFERED
 from natslab.views.sequence.state import State, Step, Tone, is_wanted
 
 NARRATED = True
@@ -38,6 +41,7 @@ _NOTES = {
     "denied": "not permitted: {subject}",
     "token revoked": "token revoked",
     "killed": "killed",
+    "sigterm": "SIGTERM",
     "back": "{detail}",
     "closed": "disconnected",
     "disconnected": "connection lost",
@@ -48,7 +52,8 @@ _NOTES = {
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is about the clients or subjects that the view shows."""
     kind, stream = observation.kind, observation.stream
-    if kind in _UNDRAWN or (kind == "removed" and observation.significance == Significance.ROUTINE):
+    is_housekeeping = observation.significance == Significance.ROUTINE or observation.reason == "purged"
+    if kind in _UNDRAWN or (kind == "removed" and is_housekeeping):
         return False
     if kind in ("shared", "logged in", "token revoked", "verdict"):  # a message's origin, and what came of it
         return True
@@ -131,5 +136,42 @@ def add_notes(state: State) -> tuple[list[Step], list[int]]:
             )
             added[each.n] = Step(client, "note", label, tone=tone, n=each.n, t=each.t)
     steps = sorted([*state.steps, *added.values()], key=lambda step: step.t)
+    steps = _add_fates(steps, state.observed.observations)
+    steps = steps if state.detail else _skip_repeated_progress(steps)
     headline = state.observed.find_headline()
     return steps, [i for i, step in enumerate(steps) if headline and step.n == headline.n][:1]
+
+
+def _add_fates(steps: list[Step], observations: list[Observation]) -> list[Step]:
+    """Return the steps, with a remark on each publish that was buffered, or lost with a frozen server."""
+    buffered = _find_publishes(steps, [each for each in observations if each.reason == "buffered"])
+    changed = {step.key: replace(step, label=step.label + BUFFERED, tone="ink3") for step in buffered}
+    for loss in (each for each in observations if each.kind == "never read"):
+        waiting = [
+            each
+            for each in observations
+            if (each.reason, each.evidence) == ("to frozen", loss.evidence) and each.n < loss.n
+        ]
+        publishes = _find_publishes(steps, waiting)
+        unread = [step for step in publishes if step.client in loss.actors and step.subject in loss.subjects]
+        for step in unread[-loss.count :]:  # any earlier ones were read when the server thawed
+            changed[step.key] = replace(step, label=f"{step.label} (lost)", lost=True)
+    return [changed.get(step.key, step) for step in steps] if changed else steps
+
+
+def _find_publishes(steps: list[Step], observations: list[Observation]) -> list[Step]:
+    """Return the steps of the publishes that are the first or the last event of one of the observations."""
+    positions = {n for each in observations for n in (each.first, each.n)}
+    return [step for step in steps if step.n in positions and step.direction == "sent" and not step.lost]
+
+
+def _skip_repeated_progress(steps: list[Step]) -> list[Step]:
+    """Return the steps, with only the first and the last of a run of four or more equal in-progress acks."""
+    kept: list[Step] = []
+    for (_, label), group in groupby(steps, key=lambda step: (step.client, step.label)):
+        run = [*group]
+        if len(run) > 3 and label.startswith("in progress"):
+            skipped = len(run) - 2 + sum(step.forgotten for step in run[1:])
+            run = [run[0], replace(run[-1], forgotten=skipped)]
+        kept += run
+    return kept

@@ -123,8 +123,8 @@ def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> Non
     fold_common(state, event)
     if state.is_attached:
         return
-    was_running = was in ("up", "lame duck")
-    if isinstance(event, events.Server) and event.state in ("down", "frozen") and was_running and event.why:
+    stops = {"down", "frozen"} - {was} if was in ("up", "lame duck", "frozen") else set()
+    if isinstance(event, events.Server) and event.state in stops and event.why:
         steps = [Step("", "note", f"{event.name} is {event.state}", tone="ink3")]
     elif isinstance(event, events.Server) and event.state == "up" and state.steps and was != "up":
         steps = [Step("", "note", f"{event.name} is up", tone="ink3")]
