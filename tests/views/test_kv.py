@@ -22,6 +22,7 @@ from natslab._util.times import (
 from natslab.drawing.scene import NARROW, Group, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.drawing.text import preview_payload
+from natslab.playback.player import Player
 from natslab.runtime.lab import Lab
 from natslab.tape.event import Deliver, Drop, Event, Server, Snap, Store, Sub
 from natslab.views import kv
@@ -38,7 +39,7 @@ from natslab.views.kv.state import (
 from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
-from tests.views.pictures import check, simple_marks
+from tests.views.pictures import check, keyed, simple_marks
 from tests.views.summaries import summary
 
 
@@ -736,3 +737,18 @@ def test_legend_counts_a_revision_that_is_reported_again_once() -> None:
     story.snap(history=1, messages=1, first_seq=story.seq)
     story.tell(Store(stream="KV_CFG", subject="$KV.CFG.a", seq=1))
     assert [item.count for item in kv.draw(story.state).legend] == [1, MAX_REMOVED + 4]
+
+
+def test_rejection_in_the_headline_is_drawn_although_a_later_write_was_accepted(lab: Lab) -> None:
+    async def go() -> None:
+        bucket = await bucket_of(lab, "FENCE", history=5)
+        await bucket.update("job", b"second", last=await bucket.create("job", b"first"))
+        with pytest.raises(KeyWrongLastSequenceError):
+            await bucket.update("job", b"stale", last=1)
+        await bucket.update("job", b"third", last=2)
+
+    lab.run_coroutine(go())
+    until(lab, "FENCE", lambda s: len(s.buckets["FENCE"].tries) == 4)
+    scene = Player(lab.tape, "kv", ("FENCE",)).scene(lab.tape.head, detail=False)
+    assert mentions(scene.headline, "rejected")
+    assert keyed(scene)["try/FENCE/job"].state == {"expected": 1, "ok": False}

@@ -21,7 +21,7 @@ from natslab.views.kv.plan import (
     NAMES,
     SLOT,
     Plan,
-    latest_attempt,
+    choose_attempt,
     plan_bucket,
     split_buckets,
     visible_watchers,
@@ -103,7 +103,7 @@ def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
     """Return the legend entries for the drawn buckets, omitting those with a count of 0."""
     plans = [(plan_bucket(state, b), b) for b in sections]
     entries = [e for plan, _ in plans for key in plan.keys for e in plan.shown(key)]
-    tries = [t for plan, b in plans for key in plan.keys if (t := latest_attempt(b, key.name))]
+    tries = [t for plan, b in plans for key in plan.keys if (t := choose_attempt(state, b, key.name))]
     watching = sum(len(visible_watchers(state, b)[0]) for b in sections)
     kept = [(b, e) for plan, b in plans for key in plan.keys for e in plan.shown(key) if e.kept]
     expiring = sum(e.op == "put" and effective_ttl(b, e) > 0 for b, e in kept)
@@ -239,7 +239,7 @@ class _Section:
             self.draw_revision(key, entry, y, end)
         self.draw_reasons(key, entries, y)
         self.draw_latest(key, y)
-        attempt = latest_attempt(self.bucket, key.name)
+        attempt = choose_attempt(self.state, self.bucket, key.name)
         if attempt is not None:
             self.draw_attempt(key, attempt, y)
             y += 0.0 if self.plan.at.answers else ANSWER
@@ -278,7 +278,8 @@ class _Section:
         text = format_kept(bucket, key)
         full = bool(depth) and kept >= depth
         moved = self.draw_name(pen, [(key.name, "mono t12 w5")], y)
-        y = moved + 12 * (moved > y and latest_attempt(bucket, key.name) is not None)  # room for its arrow
+        has_arrow = choose_attempt(self.state, bucket, key.name) is not None
+        y = moved + 12 * (moved > y and has_arrow)
         pen.label("kept", NAMES, y + 14.5, text, f"t12 num {'w6' if full else 'ink3'}")
         x = NAMES + text_width(text, "t12 w6") + 8
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:

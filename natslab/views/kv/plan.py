@@ -92,11 +92,19 @@ def latest_attempt(bucket: Bucket, name: str) -> Try | None:
     return attempt if attempt.rev == key.entries[-1].rev else None
 
 
+def choose_attempt(state: State, bucket: Bucket, name: str) -> Try | None:
+    """Return the write to draw for a key: the refused one that the headline is about, or else the last."""
+    event = state.observed.find_headline() if state.observed and state.mode != "replay" else None
+    if event and event.kind == "rejected" and f"$KV.{bucket.name}.{name}" in event.subjects:
+        return next((t for t in reversed(bucket.tries) if t.key == name and not t.ok), None)
+    return latest_attempt(bucket, name)
+
+
 def plan_bucket(state: State, bucket: Bucket) -> Plan:
     """Return a bucket's layout, with columns for as many of the newest revisions as fit."""
     keys, rest = choose_lanes(state, bucket)
     dims = _choose_places(state.width)
-    has_verdicts = dims.answers > 0 and any(latest_attempt(bucket, k.name) for k in keys)
+    has_verdicts = dims.answers > 0 and any(choose_attempt(state, bucket, k.name) for k in keys)
     answers = dims.end - dims.answers if has_verdicts else 0.0
     latest = (answers or dims.end + 14) - dims.latest - 14
     end = latest - 20

@@ -7,9 +7,11 @@ from typing import Any
 import msgspec
 import pytest
 
+from natslab.drawing import boxes
 from natslab.drawing.attributes import STATIC
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Action, Circle, Group, Legend, Mark, Path, Rect, Scene
+from natslab.views._parts import chip
 
 from .conftest import SIMULATED_CLOCK, cursor, full
 
@@ -448,6 +450,16 @@ def test_patterns_can_be_switched_on(open_stage):
     stage.page.emulate_media(forced_colors="active")
     stage.page.get_by_role("switch", name="patterns").click()
     assert "-flight" in stage.page.evaluate(fill)
+
+
+def test_text_on_a_pattern_has_a_halo_in_its_plain_colour(open_stage):
+    marks = boxes.lay_out(chip("role", "down", "fill dead", "t12 on dead"), 900).marks
+    stage = open_stage(full(Scene(view="raft", title="RAFT", height=200, marks=marks)))
+    style = "([key, name]) => getComputedStyle(document.querySelector(key))[name]"
+    colour = stage.page.evaluate(style, ["[data-key='role/box']", "fill"])
+    assert stage.page.evaluate(style, ["[data-key='role/text'] tspan", "stroke"]) == "none"
+    stage.root.evaluate("el => el.classList.add('patterns')")
+    assert stage.page.evaluate(style, ["[data-key='role/text'] tspan", "stroke"]) == colour
 
 
 # --- theme and size ---------------------------------------------------------------------------
