@@ -13,9 +13,9 @@ from natslab.drawing.scene import Group, Scene, Text
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream
+from natslab.views.stream.phrases import format_bytes, format_duration
 from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_SLOTS
-from natslab.views.stream.summary import format_bytes, format_duration
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 from tests.views.summaries import summary

@@ -5,9 +5,9 @@ import pytest
 from natslab.tape.event import Ack, Leader, Link, Server, Snap, Store
 from natslab.views import stream
 from natslab.views.stream.jobs import count_waits
+from natslab.views.stream.phrases import describe_slot_status
 from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_TEXTS
-from natslab.views.stream.summary import describe_slot_status
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
 from tests.views.replay import Replay

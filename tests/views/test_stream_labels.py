@@ -9,8 +9,8 @@ from natslab.tape.event import ABSENT, SKIPPED, Ack, Snap, Store
 from natslab.views import stream
 from natslab.views.stream import labels
 from natslab.views.stream.jobs import count_waits
+from natslab.views.stream.phrases import describe_other_subjects
 from natslab.views.stream.plan import assign_shelves, choose_columns
-from natslab.views.stream.summary import describe_other_subjects
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
 from tests.views.test_stream import Story

@@ -22,6 +22,7 @@ from natslab.tape.ledger.records import (
 )
 
 ANNOUNCED = "announced"  # the source of an Ack that stands for a term in such a Snap
+MAX_IN_PROGRESS_ACKS = 20  # of one delivery, whose times are kept; the oldest are forgotten
 
 _END = {"ack": "acked", "nak": "nak", "term": "terminated", "expired": "expired"}
 _END |= {"exhausted": "exhausted", "wpi": "flight"}
@@ -167,7 +168,7 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
     if event.verb == "wpi":
         if cell.state == "flight" or cell.state == "expired":
             if last is not None:
-                last.wpi = [*last.wpi[-19:], event.t]
+                last.wpi = [*last.wpi, event.t][-MAX_IN_PROGRESS_ACKS:]
                 last.end, last.is_overdue = "", False
             set_state(consumer, cell, "flight")
         return

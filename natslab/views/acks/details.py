@@ -9,13 +9,14 @@ from natslab.drawing import boxes
 from natslab.drawing.boxes import Element
 from natslab.drawing.text import short_name
 from natslab.tape.ledger.records import Attempt, Cell, Consumer
+from natslab.tape.ledger.settle import MAX_IN_PROGRESS_ACKS
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import COLOURS
 from natslab.views._message_rows import EXCLUDED, find_known_status
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import ack_actions
-from natslab.views.acks.state import MAX_WPI, State
-from natslab.views.acks.summary import format_attempt
+from natslab.views.acks.phrases import format_attempt
+from natslab.views.acks.state import State
 from natslab.views.acks.timeline import draw_attempts
 
 _TOKENS = ("ack subject", "stream", "consumer", "attempt", "sequence", "delivery", "timestamp, ns", "pending")
@@ -110,7 +111,7 @@ def _explain_no_attempts(state: State, consumer: Consumer, seq: int) -> str:
 
 def _describe_attempt(consumer: Consumer, cell: Cell, attempt: Attempt, now: float) -> str:
     """Return a line about one delivery, such as "Attempt 1 of 3 to w1: +WPI, +ACK after 2.5 s"."""
-    restarts = f"+WPI ×{len(attempt.wpi)}" + " or more" * (len(attempt.wpi) >= MAX_WPI)
+    restarts = f"+WPI ×{len(attempt.wpi)}" + " or more" * (len(attempt.wpi) >= MAX_IN_PROGRESS_ACKS)
     steps = [restarts if attempt.wpi[1:] else "+WPI"] * bool(attempt.wpi)
     wait = consumer.wait(attempt.n)
     is_overdue = attempt is cell.last and consumer.shown(cell, now) == "expired"

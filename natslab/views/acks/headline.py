@@ -8,8 +8,9 @@ from natslab.tape.ledger.records import Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.views._contract import describe_outage, describe_staleness
 from natslab.views.acks import analysis
+from natslab.views.acks.phrases import format_messages
 from natslab.views.acks.state import State, compute_totals
-from natslab.views.acks.summary import describe, describe_reset, format_messages
+from natslab.views.acks.summary import describe, describe_reset
 
 
 def write_headline(state: State, stream: Stream | None, focus: Consumer | None) -> tuple[str, str]:

@@ -34,10 +34,10 @@ from natslab.views.acks import analysis
 from natslab.views.acks.controls import Held, draw_replies, fetch_actions, list_held
 from natslab.views.acks.details import draw_counters, draw_selection
 from natslab.views.acks.headline import write_headline
+from natslab.views.acks.listing import build_table, format_stream_counts, idle_streams, other_streams
 from natslab.views.acks.plan import build_plan
 from natslab.views.acks.rows import draw_consumer, draw_stream
 from natslab.views.acks.state import State, compute_totals, list_retried
-from natslab.views.acks.summary import build_table, format_stream_counts, idle_streams, other_streams
 from natslab.views.acks.timeline import draw_deliveries, draw_retries
 from natslab.views.acks.workers import connect_workers, draw_workers, list_workers
 

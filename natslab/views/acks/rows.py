@@ -12,6 +12,7 @@ from natslab.drawing.pen import circle, label, rect
 from natslab.drawing.text import short_name, text_width
 from natslab.tape.event import ABSENT, SKIPPED
 from natslab.tape.ledger.records import Cell, Consumer
+from natslab.tape.ledger.settle import MAX_IN_PROGRESS_ACKS
 from natslab.tape.ledger.stream import Stream
 from natslab.views import _parts as parts
 from natslab.views._captions import draw_captions
@@ -28,8 +29,8 @@ from natslab.views._message_rows import (
 )
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import Held, ack_actions
-from natslab.views.acks.state import MAX_WPI, State, compute_totals, is_certainly_stored
-from natslab.views.acks.summary import format_attempt, format_counts, label_cell
+from natslab.views.acks.phrases import format_attempt, format_counts, label_cell
+from natslab.views.acks.state import State, compute_totals, is_certainly_stored
 
 _FLAG = 22.0  # height of the ack floor's label
 
@@ -108,7 +109,7 @@ def _describe_progress_acks(consumer: Consumer, columns: list[Column]) -> str:
     if not restarts:
         return ""
     times, seq = max(restarts)
-    count = Count(len(times), len(times) < MAX_WPI).format("in-progress ack")
+    count = Count(len(times), len(times) < MAX_IN_PROGRESS_ACKS).format("in-progress ack")
     return f"Message {format_int(seq)}: {count} restarted its ack wait."
 
 

@@ -15,7 +15,6 @@ from natslab.views._change import Change
 from natslab.views._contract import ViewState
 
 IDLE_AFTER = 1.5  # seconds without events after which counters and cells must agree
-MAX_WPI = 20  # in-progress acks of one delivery that the ledger keeps
 
 
 class Totals(msgspec.Struct):

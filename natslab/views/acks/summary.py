@@ -1,49 +1,21 @@
-"""The acks view as text: the headline, the note under it, and the table."""
+"""The acks view as text: the headline and the note that `describe` returns."""
 
 from __future__ import annotations
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize
 from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.ledger.cache import with_render_scope
-from natslab.tape.ledger.records import Cell, Consumer
+from natslab.tape.ledger.records import Consumer
 from natslab.tape.ledger.stream import Stream
 from natslab.views._contract import (
-    Table,
     advise_missing_stream,
     describe_outage,
     describe_staleness,
 )
-from natslab.views._counts import Count
 from natslab.views.acks import analysis
-from natslab.views.acks.plan import Plan, build_plan, list_cells
+from natslab.views.acks.phrases import TEXT_COUNTERS, format_messages
+from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import State, Totals, compute_totals, is_certainly_stored, unsettled_cells
-
-MAX_LISTED_CLIENTS = 50
-
-STATE_LABELS = {
-    "flight": "ack pending",
-    "nak": "nak, awaiting redelivery",
-    "expired": "ack wait expired",
-    "acked": "acked",
-    "terminated": "terminated",
-    "removed": "removed from the stream",
-    "exhausted": "reached max_deliver",
-    "stored": "pending",
-    "settled": "no longer pending",
-}
-#: Saved notebooks compare the headline and the table, so these keep their own name for a counter.
-_TEXT_COUNTERS = {**analysis.COUNTERS, "stored": "unprocessed"}
-
-
-def format_messages(seqs: list[int]) -> str:
-    """Return sequences as text: "Message 6", "Messages 6 and 9", "Messages 6, 7, 8 and others"."""
-    if len(seqs) == 1:
-        return f"Message {format_int(seqs[0])}"
-    if len(seqs) <= 4:
-        return f"Messages {join_names([format_int(s) for s in seqs])}"
-    if seqs[0] > 9_999:
-        return f"Messages {format_int(seqs[0])} and others"
-    return f"Messages {', '.join(format_int(s) for s in seqs[:3])} and others"
 
 
 @with_render_scope
@@ -55,25 +27,14 @@ def describe(state: State) -> tuple[str, str]:
     consumers = plan.consumers
     names = [c.stream for c in consumers[:1]] + [c.key for c in consumers]
     stale_note = describe_staleness(state, [c.place for c in consumers], names)
-    if stale_note:
-        return _describe_stale(state, plan, consumers, stale_note)
-    for check in (_describe_blocked, _describe_mismatch, _describe_stuck, _describe_full, describe_reset):
-        for consumer in consumers:
-            problem = check(state, consumer)
-            if problem is not None:
-                sentence, note = problem
-                return sentence, " ".join(s for s in (note, _describe_deadline(state, consumers)) if s)
-    return _describe_healthy(state, plan, consumers)
-
-
-def _describe_stale(state: State, plan: Plan, consumers: list[Consumer], stale_note: str) -> tuple[str, str]:
-    """Return (last known headline, `stale_note`), ignoring deadlines as no server responds."""
-    for check in (_describe_blocked, _describe_full):
-        for consumer in consumers:
-            problem = check(state, consumer)
-            if problem is not None:
-                return problem[0], stale_note
-    return _describe_healthy(state, plan, consumers)[0], stale_note
+    checks = [_describe_blocked, _describe_mismatch, _describe_stuck, _describe_full, describe_reset]
+    if stale_note:  # while no server responds, deadlines and counters prove nothing
+        checks = [_describe_blocked, _describe_full]
+    if problem := next(filter(None, (check(state, each) for check in checks for each in consumers)), None):
+        sentence, note = problem[0], f"{problem[1]} {_describe_deadline(state, consumers)}".strip()
+    else:
+        sentence, note = _describe_healthy(state, plan, consumers)
+    return sentence, stale_note or note
 
 
 def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
@@ -115,7 +76,7 @@ def _describe_mismatch(state: State, consumer: Consumer) -> tuple[str, str] | No
         return None
     key, (server, cells) = next(iter(mismatches.items()))
     return (
-        f"The server reports {format_int(server)} {_TEXT_COUNTERS[key]} for "
+        f"The server reports {format_int(server)} {TEXT_COUNTERS[key]} for "
         f"{short_name(consumer.name)}, but this view counts {format_int(cells)}.",
         "The reason for the difference is unknown.",
     )
@@ -293,10 +254,8 @@ def _explain_no_match(stream: Stream, consumers: list[Consumer]) -> str:
 
 def _describe_empty(state: State) -> tuple[str, str]:
     """Return (headline, hint) for when there are no lanes: no server, stream, consumer or message."""
-    if describe_outage(state):
-        return describe_outage(
-            state
-        ), "Consumers and their pending acks appear here once a server is running."
+    if outage := describe_outage(state):
+        return outage, "Consumers and their pending acks appear here once a server is running."
     if not state.streams:
         if state.of:
             return (
@@ -336,125 +295,3 @@ def _describe_empty(state: State) -> tuple[str, str]:
         ),
         "Messages appear here when you publish them.",
     )
-
-
-def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) -> str:
-    """Return a consumer's counts as text, e.g. "ack floor 5, delivered 16, 6 of 8 ack pending".
-
-    Undelivered messages are "pending" as in the drawing, or "stored" with `for_table`.
-    """
-    totals = compute_totals(state, consumer)
-    counters = _TEXT_COUNTERS if for_table else analysis.COUNTERS
-    limit = f" of {format_int(consumer.limit)}" if consumer.limit > 0 else ""
-    parts = [
-        f"ack floor {format_int(consumer.floor)}",
-        f"delivered {format_int(consumer.delivered)}",
-        f"{format_int(totals.ack_pending)}{limit} ack pending",
-    ]
-    excess = consumer.pending - consumer.limit if consumer.limit > 0 else 0
-    for count, name in (
-        (excess + 1 if excess > 0 else 0, "to ack before the next delivery"),
-        (totals.redelivered, "redelivered"),
-        (totals.stored, "stored" if for_table else "pending"),
-        (analysis.count_acked_ahead(consumer), "acked above the ack floor"),
-        (totals.acked, label_status(consumer, "acked")),
-        (totals.terminated, "terminated"),
-        (totals.removed, "removed from the stream"),
-        (totals.exhausted, "reached max_deliver"),
-    ):
-        if count:
-            is_lower_bound = totals.unknown > 0 and name.startswith("acked")
-            parts.append(f"{Count(count, not is_lower_bound).format()} {name}")
-    if totals.unknown:
-        parts.append(f"{'at most ' * (not totals.is_exact)}{format_int(totals.unknown)} no longer pending")
-    if consumer.resumes and consumer.dseq:
-        parts[-1] += " (counted since its reset)"
-    for key, (server, _) in analysis.find_mismatches(state, consumer).items():
-        parts.append(f"the server reports {format_int(server)} {counters[key]}")
-    return ", ".join(parts)
-
-
-def label_status(consumer: Consumer, status: str) -> str:
-    """Return a message's status in words. Without an ack policy, nobody has acked it."""
-    return "needed no ack" if status == "acked" and consumer.ack == "none" else STATE_LABELS[status]
-
-
-def label_cell(consumer: Consumer, cell: Cell, now: float) -> str:
-    """Return a cell's state in words."""
-    if cell.state == "nak" and consumer.last_chance(cell):
-        return "nak of the last delivery"
-    return label_status(consumer, consumer.shown(cell, now))
-
-
-def format_attempt(consumer: Consumer, attempt: int) -> str:
-    """Return an attempt number as "2 of 3", or as "2" if the consumer has no max_deliver."""
-    return f"{attempt} of {consumer.max_deliver}" if consumer.max_deliver > 0 else str(attempt)
-
-
-@with_render_scope
-def build_table(state: State) -> Table:
-    """Return the table: a row per consumer, per notable message of it, and per stream not drawn."""
-    columns = ["consumer", "message", "state", "attempt", "client", "subject"]
-    rows: list[list[str]] = []
-    keys: list[str] = []
-    plan = build_plan(state)
-    if plan is not None:
-        cells = list_cells(state, plan)
-        for consumer in plan.consumers:
-            counts = format_counts(state, consumer, for_table=True)
-            rows.append([consumer.name, "", counts, "", _list_clients(consumer), ""])
-            keys.append(f"lane/{consumer.key}")
-            for cell in cells[consumer.name]:
-                last = cell.last
-                rows.append(
-                    [
-                        consumer.name,
-                        str(cell.seq),
-                        label_cell(consumer, cell, state.now),
-                        format_attempt(consumer, cell.attempt),
-                        last.client if last else "",
-                        plan.stream.subjects.get(cell.seq, ""),
-                    ]
-                )
-                keys.append(f"msg/{consumer.stream}/{cell.seq}@{consumer.name}")
-        if plan.more:
-            rows.append([f"{len(plan.more)} more", "", format_overflow(plan), "", "", ""])
-            keys.append("more")
-    for stream in other_streams(state, plan.stream.name) if plan is not None else idle_streams(state):
-        held = pluralize(state.streams[stream].messages, "message")
-        rows.append([stream, "", f"{held}, {format_stream_counts(state, stream)}", "", "", ""])
-        keys.append(f"stream/{stream}")
-    return Table(columns, rows, keys)
-
-
-def _list_clients(consumer: Consumer) -> str:
-    """Return the names of a consumer's first clients, and the number of the others."""
-    names, more = list(consumer.clients)[:MAX_LISTED_CLIENTS], len(consumer.clients) - MAX_LISTED_CLIENTS
-    rest = f" and {Count(more, not consumer.has_more_clients).format()} more" if more > 0 else ""
-    return ", ".join(names) + rest
-
-
-def format_overflow(plan: Plan) -> str:
-    """Return a summary of the consumers that are not drawn, e.g. "3 more consumers: 7 ack pending"."""
-    pending = sum(c.pending for c in plan.more)
-    return f"{pluralize(len(plan.more), 'more consumer')}: {format_int(pending)} ack pending"
-
-
-def other_streams(state: State, focused: str) -> list[str]:
-    """Return the names of up to six streams other than `focused`."""
-    return [n for n in state.streams if n != focused][:6]
-
-
-def idle_streams(state: State) -> list[str]:
-    """Return up to eight stream names to list when there are no lanes; [] if no known server is up.
-
-    If no server is known at all, the names are returned.
-    """
-    return list(state.streams)[:8] if not state.servers or "up" in state.servers.values() else []
-
-
-def format_stream_counts(state: State, stream: str) -> str:
-    """Return a summary of a stream's consumers, e.g. "2 consumers, 5 ack pending"."""
-    consumers = state.of_stream(stream)
-    pending = sum(c.pending for c in consumers)
-    return f"{pluralize(len(consumers), 'consumer')}, {format_int(pending)} ack pending"

@@ -42,15 +42,15 @@ from natslab.views._message_rows import (
 )
 from natslab.views.stream.details import draw_shelf_heading
 from natslab.views.stream.messages import describe_rule, draw_column, write_caption
-from natslab.views.stream.state import State, Stream
-from natslab.views.stream.summary import (
+from natslab.views.stream.phrases import (
     describe_end,
     format_limits,
     format_position,
     format_storage,
-    latest_incidents,
     refusal_reason,
 )
+from natslab.views.stream.state import State, Stream
+from natslab.views.stream.summary import latest_incidents
 
 MAX_SHELVES = 4
 MAX_PAYLOAD_WIDTH = 110.0

@@ -11,18 +11,18 @@ from natslab.drawing.scene import Action
 from natslab.drawing.text import short_name
 from natslab.views import _parts as parts
 from natslab.views._counts import Count
-from natslab.views.stream.plan import assign_shelves
-from natslab.views.stream.reasons import LONG_REASONS
-from natslab.views.stream.state import DEFAULT_WINDOW, Answer, State, Stream
-from natslab.views.stream.summary import (
+from natslab.views.stream.phrases import (
     describe_other_subjects,
     format_answer,
     format_bytes,
     format_duration,
     format_limits,
     format_used,
-    next_to_expire,
 )
+from natslab.views.stream.plan import assign_shelves
+from natslab.views.stream.reasons import LONG_REASONS
+from natslab.views.stream.state import DEFAULT_WINDOW, Answer, State, Stream
+from natslab.views.stream.summary import next_to_expire
 
 MAX_ANSWERS = 4
 

@@ -10,9 +10,9 @@ from natslab.views import _parts as parts
 from natslab.views._columns import Column
 from natslab.views._message_rows import describe_partial, draw_stored_range
 from natslab.views.stream.jobs import find_wait
+from natslab.views.stream.phrases import describe_removal, describe_slot_status, format_bytes, format_duration
 from natslab.views.stream.reasons import LIMITS, SHORT_REASONS, VACANCIES
 from natslab.views.stream.state import Slot, State, Stream
-from natslab.views.stream.summary import describe_removal, describe_slot_status, format_bytes, format_duration
 
 _MAX_NAME_WIDTH = 150  # in a caption, which does not wrap
 _DEAD_ENDS = {"exhausted": "reached max_deliver", "consumer": "no consumer", "passed": "skipped"}

@@ -14,12 +14,13 @@ from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.subject import example
 from natslab.views import _parts as parts
 from natslab.views._columns import list_headline_events
-from natslab.views._contract import blank_scene, describe_outage
+from natslab.views._contract import blank_scene
 from natslab.views._counts import list_some
 from natslab.views.stream.card import Card
 from natslab.views.stream.details import draw_details
+from natslab.views.stream.headline import write_headline
 from natslab.views.stream.state import State, Stream
-from natslab.views.stream.summary import MAX_CARDS, describe, describe_stream, timed_headline
+from natslab.views.stream.summary import MAX_CARDS
 
 TITLE = "Stream"
 SIMPLE = FLUID = True
@@ -29,7 +30,7 @@ SOURCES = "from stream state and PubAcks"
 @with_render_scope
 def draw(state: State) -> Scene:
     """Return the scene of the stored and removed messages of each stream."""
-    scene = blank_scene(state, "stream", TITLE, SOURCES, *_write_headline(state))
+    scene = blank_scene(state, "stream", TITLE, SOURCES, *write_headline(state))
     if not (shown := state.shown):
         return scene
     events = list_headline_events(state)
@@ -45,17 +46,6 @@ def draw(state: State) -> Scene:
     scene.flights = [flight for card in cards for flight in _list_flights(state, card.stream, sheet)]
     scene.legend = _list_legend(cards) if state.detail else []
     return scene
-
-
-def _write_headline(state: State) -> tuple[str, str]:
-    shown = state.shown
-    if not shown and not describe_outage(state):
-        name = f" {short_name(state.of[0])}" if state.of else ""
-        note = "Once it is created, the messages that it stores will appear here."
-        return f"There is no stream{name} yet.", note
-    if len(shown) == 1 and shown[0].exists and len(shown[0].reasons) > 1:
-        return describe_stream(shown[0], has_two_lines=True), describe(state)[1]
-    return timed_headline(state), describe(state)[1]
 
 
 def _draw_others(streams: list[Stream]) -> Element | None:

@@ -12,11 +12,7 @@ from natslab.views._contract import Table
 from natslab.views._counts import Count
 from natslab.views.stream.card import Card
 from natslab.views.stream.jobs import describe_jobs
-from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves, choose_columns
-from natslab.views.stream.reasons import LONG_REASONS, VACANCIES
-from natslab.views.stream.state import State, Stream
-from natslab.views.stream.summary import (
-    MAX_CARDS,
+from natslab.views.stream.phrases import (
     describe_end,
     describe_other_subjects,
     describe_removal,
@@ -25,9 +21,11 @@ from natslab.views.stream.summary import (
     format_limits,
     format_position,
     format_storage,
-    latest_incidents,
-    next_to_expire,
 )
+from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves, choose_columns
+from natslab.views.stream.reasons import LONG_REASONS, VACANCIES
+from natslab.views.stream.state import State, Stream
+from natslab.views.stream.summary import MAX_CARDS, latest_incidents, next_to_expire
 
 
 @with_render_scope
