@@ -6,7 +6,7 @@ import pytest
 
 from natslab.drawing.scene import NARROW, WIDTH, Text, read_only, walk
 from natslab.playback.player import Player
-from natslab.tape.event import Ack, Drop
+from natslab.tape.event import Ack, Conn, Deliver, Drop
 from natslab.tape.tape import Tape
 from tests.kit.wording import mentions
 from tests.views.flows import System
@@ -216,3 +216,45 @@ def test_six_consumers_of_a_short_stream_show_where_each_starts():
         system.add_consumer(f"c{i}")
     marks = keyed(draw(system, "stream", width=NARROW))
     assert all(f"at/S/c{i}/8" in marks for i in range(1, 6))
+
+
+@pytest.mark.parametrize("view", ["acks", "queue"])
+@pytest.mark.parametrize(("code", "fate"), [(1, "exited"), (-9, "killed")])
+@pytest.mark.parametrize("client", ["w", "w+2"])
+def test_a_crashed_worker_is_shown_with_its_fate_and_its_message(view, code, fate, client):
+    system = fill(2).snap("program", {"client": "w", "state": "started"}).connect(client).deliver(client, 1)
+    system.snap("program", {"client": "w", "state": "exited", "code": code})
+    system.add(Conn(client=client, no=1, state="closed"))
+    system.add(Deliver(stream="S", consumer="c", seq=1, cseq=2, attempt=2, client="other"), after=6)
+    scene = draw(system.ack("other", 1), view)
+    assert mentions(read(scene), fate) and not mentions(read(scene), "left")
+    assert view == "queue" or f"worker/S/c/{client}/holding/1" in keyed(scene)
+
+
+@pytest.mark.parametrize("killed", ["a", "ab", "abc"])
+@pytest.mark.parametrize("closed", ["", "d"])
+def test_killed_members_are_not_said_to_have_left(killed, closed):
+    system = System()
+    for name in f"abc{closed}":
+        system.connect(name, "jobs", "q").publish("jobs", name)
+    for name in killed:
+        system.kill(name)
+    system.add(*(Conn(client=name, no=1, state="closed") for name in closed))
+    note = "".join(text for text, _ in draw(system, "queue").note)
+    assert mentions(note, "killed") and mentions(note, "left") == bool(closed)
+
+
+def test_the_time_under_a_dot_is_explained():
+    system, key = fill(2), "lane/S/c/timers"
+    assert key not in keyed(draw(system, "acks"))
+    marks = keyed(draw(system.deliver("w", 1), "acks"))
+    assert "try/S/1@c/left" in marks and not mentions(marks[key].runs[0][0], "nak")
+    system.add(Ack(stream="S", consumer="c", seq=1, verb="nak", delay=300, client="w"))
+    assert mentions(keyed(draw(system, "acks"))[key].runs[0][0], "nak")
+
+
+@pytest.mark.parametrize("view", ["acks", "stream"])
+def test_the_legend_has_the_words_of_the_drawing(view):
+    system = answer(answer(answer(fill(5), "ack", 2), "nak", 3), "term", 4)
+    scene = draw(system.add(Drop(why="deleted", stream="S", seq=1)), view, detail=True)
+    assert all(entry.word in read(scene) for entry in scene.legend) and len(scene.legend) >= 4

@@ -2,6 +2,8 @@
 
 import string
 
+import pytest
+
 from natslab.playback.player import Player
 from natslab.tape.event import Conn
 from natslab.views import routing
@@ -94,3 +96,12 @@ def test_message_with_an_incomplete_trace_is_not_called_dropped():
     assert "fate" in keyed(draw(story))
     story.state.last.is_trace_incomplete = True
     assert "fate" not in keyed(draw(story))
+
+
+def test_the_count_of_extra_tokens_fits_beside_a_short_pattern():
+    story = Story().sub("ann", "orders.eu.*")
+    story.state.width = 340
+    story.pub("till", "orders.eu.new.eu")
+    marks = keyed(routing.draw(story.state))
+    first, extra = (marks[f"sub/ann/1/subject/{i}"] for i in (0, 3))
+    assert extra.y == pytest.approx(first.y, abs=1) and "sub/ann/1/subject/3/text/2" not in marks

@@ -754,3 +754,18 @@ def test_the_rule_on_a_card_follows_the_discard_policy(discard: str, fate: str) 
     story.add_stream(max_msgs=5, discard=discard)
     rule = keyed(stream.draw(story.state))["stream/ORDERS/how"]
     assert isinstance(rule, Text) and mentions(rule.runs[0][0], "max_msgs", 5, fate)
+
+
+@pytest.mark.parametrize("reasons", [["max_msgs"], ["max_msgs", "max_bytes"], ["max_msgs_per_subject"]])
+def test_the_picture_has_one_word_for_removed_messages(reasons: list[str]) -> None:
+    story = Story()
+    story.add_stream(max_msgs=5)
+    story.store(*range(1, 6 + len(reasons)))
+    for seq, why in enumerate(reasons, 1):
+        story.drop(why, seq)
+    scene = stream.draw(story.state)
+    texts = [mark.runs for mark in keyed(scene).values() if isinstance(mark, Text)]
+    words = {
+        word for runs in (scene.sentence, scene.note, *texts) for text, _ in runs for word in text.split()
+    }
+    assert "removed" in words and words.isdisjoint(("discarded", "discards"))

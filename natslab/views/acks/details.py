@@ -37,17 +37,25 @@ def draw_counters(state: State, consumers: list[Consumer]) -> Element:
     rows = []
     for consumer in consumers:
         key, mismatches = f"says/{consumer.key}", analysis.find_mismatches(state, consumer)
-        figures = [boxes.text(f"{key}/none", "no report yet", parts.REMARK)]
+        warnings = {
+            analysis.COUNTERS[k]: f"this view counts {format_int(n)}" for k, (_, n) in mismatches.items()
+        }
+        # Where one line is too short, it breaks between the counters and the settings.
+        sets = [boxes.text(f"{key}/none", "no report yet", parts.REMARK)]
         if consumer.reported_at >= 0:
-            warnings = {
-                analysis.COUNTERS[k]: f"this view counts {format_int(n)}" for k, (_, n) in mismatches.items()
-            }
-            figures = [
-                _draw_figure(f"{key}/{name}", name, value, "t14 w6 num", warnings.get(name, ""))
-                for name, value in _list_counters(consumer)
+            sets = [
+                boxes.wrap(
+                    *(
+                        _draw_figure(f"{key}/{name}", name, value, "t14 w6 num", warnings.get(name, ""))
+                        for name, value in figures
+                    ),
+                    gap=14,
+                    line_gap=8,
+                )
+                for figures in (_list_counters(consumer), _list_settings(consumer))
             ]
         name = boxes.text(f"{key}/name", consumer.name * (len(consumers) > 1), "t13 w6")
-        rows.append(boxes.stack(name, boxes.wrap(*figures, gap=14, line_gap=8)))
+        rows.append(boxes.stack(name, boxes.wrap(*sets, gap=28, line_gap=8)))
     return parts.section("says", "The server's counters", *rows, remark="from its latest report", gap=12)
 
 
@@ -58,6 +66,9 @@ def _list_counters(consumer: Consumer) -> Iterator[tuple[str, str]]:
         yield "subscriber", "yes" if reported["bound"] else "none"
     else:
         yield "waiting pulls", format_int(reported["waiting"])
+
+
+def _list_settings(consumer: Consumer) -> Iterator[tuple[str, str]]:
     if consumer.ack != "explicit":
         yield "ack_policy", consumer.ack
     if consumer.ack == "none":
@@ -70,7 +81,7 @@ def _list_counters(consumer: Consumer) -> Iterator[tuple[str, str]]:
             f"{consumer.ack_wait:g} s" if consumer.ack_wait < 120 else f"{consumer.ack_wait / 60:g} min",
         )
     for name, limit in (("max_deliver", consumer.max_deliver), ("max_ack_pending", consumer.limit)):
-        yield name, format_int(limit) if limit > 0 else "none"
+        yield name, format_int(limit) if limit > 0 else "no limit"
 
 
 def draw_selection(state: State) -> Element | None:

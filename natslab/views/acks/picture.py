@@ -193,13 +193,14 @@ def _draw_other_stream(state: State, name: str) -> Element:
 def _list_legend(state: State, consumers: list[Consumer]) -> list[Legend]:
     """Return a legend entry for each state that occurs. The rows of dots have the counts."""
     totals = [(each.ack == "none", compute_totals(state, each)) for each in consumers]
+    is_due = any(t.retry for _, t in totals)
     entries = {
         ("done fill", "acked"): any(t.acked and not is_unasked for is_unasked, t in totals),
         ("done fill", "delivered"): any(t.acked and is_unasked for is_unasked, t in totals),
         ("flight fill", "ack pending"): any(t.flight for _, t in totals),
-        ("retry fill", "nak or timeout"): any(t.retry for _, t in totals)
-        or any(map(list_retried, consumers)),
-        ("dead fill", "given up"): any(t.terminated or t.exhausted for _, t in totals),
+        ("retry fill", "due again" if is_due else "redelivered"): is_due or any(map(list_retried, consumers)),
+        ("dead fill", "terminated"): any(t.terminated for _, t in totals),
+        ("dead fill", "reached max_deliver"): any(t.exhausted for _, t in totals),
         ("edge stored base-panel2", "pending"): any(t.stored for _, t in totals),
     }
     return [Legend(classes, "circle", word) for (classes, word), occurs in entries.items() if occurs]

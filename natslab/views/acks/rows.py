@@ -89,23 +89,41 @@ def draw_consumer(
     title = f"Consumer {short_name(consumer.name)}: {format_counts(state, consumer)}."
     details = {"ack floor": consumer.floor, "ack pending": totals.ack_pending, "pending": totals.stored}
     is_stuck = not all(map(consumer.last_chance, analysis.stuck_cells(state, consumer)))
+    now = state.now if is_alone and consumer.pending else None
     if held and held[0][0] is consumer and not state.selection.startswith("msg/"):
         dots = _circle_target(dots, f"msg/{consumer.stream}/{held[0][1]}@{consumer.name}")
     return boxes.stack(
         boxes.group(key, heading, title=title, state=details),
         boxes.pad(dots if x is None else _add_floor(dots, consumer, x, floor * has_flag), top=4, bottom=3),
-        draw_notes(consumer, columns, state.now if is_alone and consumer.pending else None),
+        draw_notes(consumer, columns, now),
         boxes.pad(draw_key(f"{key}/key", _list_tally(state, consumer, states), words), top=2),
+        None
+        if now is None
+        else boxes.text(f"{key}/timers", _explain_timers(consumer, columns, now), "t12 ink3"),
         boxes.text(f"{key}/wpi", _describe_progress_acks(consumer, columns), parts.REMARK),
         boxes.text(f"{key}/waits", "The redelivery waits for a pull." * is_stuck, "t12 ink3"),
         gap=2,
     )
 
 
+def _list_drawn_cells(consumer: Consumer, columns: list[Column]) -> list[Cell]:
+    return [cell for each in columns if each.is_single and (cell := consumer.cells.get(each.first))]
+
+
+def _explain_timers(consumer: Consumer, columns: list[Column], now: float) -> str:
+    """Return a sentence on what the times under a consumer's dots mean; "" if there are none."""
+    waits = {
+        "nak delay" if cell.state == "nak" else "ack wait"
+        for cell in _list_drawn_cells(consumer, columns)
+        if (consumer.due(cell) or 0) > now and not (cell.state == "nak" and consumer.last_chance(cell))
+    }
+    return f"The time under a dot is what remains of its {' or '.join(sorted(waits))}." * bool(waits)
+
+
 def _describe_progress_acks(consumer: Consumer, columns: list[Column]) -> str:
     """Return a sentence on the drawn message whose ack wait a worker restarted last; "" if there is none."""
-    cells = (consumer.cells.get(each.first) for each in columns if each.is_single)
-    restarts = [(cell.last.wpi[::-1], cell.seq) for cell in cells if cell and cell.last and cell.last.wpi]
+    cells = _list_drawn_cells(consumer, columns)
+    restarts = [(cell.last.wpi[::-1], cell.seq) for cell in cells if cell.last and cell.last.wpi]
     if not restarts:
         return ""
     times, seq = max(restarts)

@@ -103,7 +103,7 @@ def _draw_lane(key: str, axis: _Axis, bars: list[_Bar]) -> Element:
         track = track if track < MAX_TRACKS else ends.index(min(ends))
         ends[track : track + 1] = [bar.end]
         placed.append((bar, track, ends))
-    height = max(14, 3 * max(len(ends) for _, _, ends in placed))
+    height = max(14, 5 * max(len(ends) for _, _, ends in placed))
 
     def draw(at: Frame) -> Iterator[Mark]:
         shapes, notches = dict.fromkeys(_COLOURS.values(), ""), ""

@@ -15,6 +15,7 @@ from natslab.tape.observations.observation import MIN_PACE, is_user
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import is_abandoned
 from natslab.views._counts import Count
+from natslab.views._fates import find_fate
 from natslab.views._paces import list_slow, measure_paces
 from natslab.views.acks.state import State, list_retried, unsettled_cells
 
@@ -59,13 +60,8 @@ def list_workers(state: State, consumer: Consumer) -> list[Worker]:
     slow = list_slow(paces)
     for name, pace in paces.items():
         workers[name].pace, workers[name].is_slow = pace.wait, name in slow
-    absent = state.observed.context.absent if state.observed else {}
     for name, worker in workers.items():
-        worker.fate = (
-            "killed"
-            if absent.get(name) == "killed"
-            else absent.get(state.ledger.names.find_program(name), "")
-        )
+        worker.fate = find_fate(state, name)
     for cell in (*list_retried(consumer)[-MAX_RECENT:], *unsettled_cells(consumer)):
         for attempt in cell.attempts:
             if not (worker := workers.get(attempt.client)):
@@ -73,7 +69,7 @@ def list_workers(state: State, consumer: Consumer) -> list[Worker]:
             if attempt.end not in ("", "expired"):
                 worker.unanswered.pop(cell.seq, None)  # it may have missed an earlier attempt
             elif not cell.waits:
-                if worker.fate == "killed" and attempt is not cell.last and not consumer.was_fast:
+                if worker.fate in ("killed", "exited") and attempt is not cell.last and not consumer.was_fast:
                     worker.unanswered[cell.seq] = "never acked"
             elif attempt is cell.last and is_abandoned(state, consumer, cell.seq):
                 worker.unanswered[cell.seq] = "never acked"

@@ -22,10 +22,11 @@ For lessons:
 from natslab.views._faults import keeps_headline
 from natslab.views.queue.fold import fold
 from natslab.views.queue.graph import dot
+from natslab.views.queue.listing import table
 from natslab.views.queue.picture import FLUID, SIMPLE, SOURCES, TITLE, draw
 from natslab.views.queue.state import Brick, Due, Group, Lane, Message, Publisher, State, start
 from natslab.views.queue.steps import DESCRIBES_STATE, concerns, step
-from natslab.views.queue.summary import describe, table
+from natslab.views.queue.summary import describe
 
 __all__ = [
     "DESCRIBES_STATE",

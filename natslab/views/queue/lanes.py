@@ -14,6 +14,8 @@ from natslab.drawing.shapes import px
 from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import Status
+from natslab.views._fates import find_fate
+from natslab.views.queue.listing import format_losses, server_of
 from natslab.views.queue.outcomes import (
     COLOURS,
     IN_FLIGHT,
@@ -26,7 +28,7 @@ from natslab.views.queue.outcomes import (
 from natslab.views.queue.plan import Panel, Row
 from natslab.views.queue.rounds import count_round
 from natslab.views.queue.state import Brick, Group, Lane, State, gets_all, was_killed
-from natslab.views.queue.summary import departure_verb, format_losses, format_spread, server_of
+from natslab.views.queue.summary import departure_verb, format_spread
 
 EARLIER = "flight faint"  # the colour of the messages before the latest round
 MAX_NAME_SHARE = 0.42  # of a row's width, up to which the names have a column of their own
@@ -129,11 +131,12 @@ class Lanes:
             place = server_of(self.state, lane)
             remarks.append(place and f"on {place}")
             if self.slow and group and (pace := find_paces(self.state, group).get(lane.label)):
-                remarks.append(f"acks after {format_wait(round(pace.wait * 1e9))}")
+                remarks.append(f"{format_wait(round(pace.wait * 1e9))} to ack")
             is_core = group is not None and not group.consumer
             if lane.gone:
                 after = f"after message {format_int(lane.left_after)}" * is_core
-                remarks.append(after if badges["killed"][0] else f"{departure_verb(lane)} {after}".strip())
+                verb = departure_verb(lane, find_fate(self.state, lane.client))
+                remarks.append(after if badges["killed"][0] else f"{verb} {after}".strip())
             elif is_core and lane.joined_after:
                 remarks.append(f"joined after message {format_int(lane.joined_after)}")
             elif group is None and lane.count:

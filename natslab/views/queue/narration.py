@@ -36,7 +36,7 @@ def narrate(state: State) -> tuple[str, str]:
     # The step says where the messages came from, which leaves the result's note for the reason.
     is_step = state.mode != "live" and state.change.kind == "shared"
     origin = describe_origin(state, groups[0]) if is_step and len(groups) == 1 else ""
-    return sentence, join_note([origin, *list_notes(state, groups, fairness=False)])
+    return sentence, join_note([origin, *list_notes(state, groups, for_picture=True)])
 
 
 def _is_observed(state: State, group: Group) -> bool:

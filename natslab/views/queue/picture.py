@@ -20,13 +20,14 @@ from natslab.views._counts import Count
 from natslab.views._families import group_by_family, widen_pattern
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.lanes import EARLIER, Lanes, describe_brick, name_copy
+from natslab.views.queue.listing import describe_fairness
 from natslab.views.queue.narration import narrate
 from natslab.views.queue.outcomes import COLOURS, CORE_OUTCOMES, RECEIVED
 from natslab.views.queue.plan import Panel, Row, list_branches, list_sources
 from natslab.views.queue.rounds import list_rates
 from natslab.views.queue.sections import draw_paces, draw_shares
 from natslab.views.queue.state import MAX_CLIENTS, State, group_patterns
-from natslab.views.queue.summary import describe_fairness, split_groups
+from natslab.views.queue.summary import split_groups
 
 TITLE = "Queue group"
 SIMPLE = FLUID = True

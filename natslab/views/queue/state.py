@@ -14,6 +14,7 @@ from natslab.views._accounts import client_account, reaches
 from natslab.views._change import Change
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState
+from natslab.views._fates import find_fate
 from natslab.views._traffic.state import Traffic
 from natslab.views._unobserved import Unobserved
 
@@ -249,7 +250,7 @@ def cluster_of(state: State, client: str) -> str:
 
 def was_killed(state: State, lane: Lane) -> bool:
     """Return whether a member has gone because its client or its program was killed."""
-    return bool(lane.gone and state.observed and state.observed.context.absent.get(lane.client) == "killed")
+    return bool(lane.gone) and find_fate(state, lane.client) == "killed"
 
 
 def member_clusters(state: State, group: Group) -> list[str]:

@@ -1,36 +1,34 @@
-"""The queue view as text: the headline, the note under it, and the table."""
+"""The queue view as text: the headline and the note under it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from natslab._util.text import format_int, is_typo, join_names, pluralize, spell_number
+from natslab._util.text import format_int, inflect, is_typo, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
-from natslab.views._contract import Table, describe_outage
+from natslab.views._contract import describe_outage
+from natslab.views._fates import find_fate
 from natslab.views._unobserved import REMEDY
 from natslab.views.queue.consumers import (
     count_unattributed,
     describe_consumer,
     explain_consumers,
-    format_redelivered,
 )
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.groups import competes
-from natslab.views.queue.plan import MAX_PLAIN, Row, locate_rows
+from natslab.views.queue.plan import Row
 from natslab.views.queue.state import (
     MIN_EXPECTED,
     P_UNEVEN,
     Group,
     Lane,
     State,
-    gets_all,
     group_patterns,
     member_clusters,
     plain_lanes,
 )
 
-MAX_GROUPS_LISTED, MAX_LANES_LISTED = 12, 30  # in the table; a service has a group for each endpoint
-SORTED_ABOVE = 12  # with more members than this, the table lists the busiest first
+MAX_GROUPS_LISTED = 12  # in the table; a service has a group for each endpoint
 
 
 def split_groups(state: State) -> tuple[list[Group], list[Group]]:
@@ -40,19 +38,14 @@ def split_groups(state: State) -> tuple[list[Group], list[Group]]:
     return [group for group in state.groups.values() if group.name not in hidden], rest
 
 
-def _split_lanes(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
-    """Return the members that the table lists, and those in the middle of many, which it only counts."""
-    lanes, half = list(group.lanes.values()), MAX_LANES_LISTED // 2
-    if sum(len(each.lanes) for each in state.groups.values()) > SORTED_ABOVE:
-        lanes.sort(key=lambda lane: (-lane.count, lane.label))
-    return (lanes[:half] + lanes[-half:], lanes[half:-half]) if lanes[MAX_LANES_LISTED:] else (lanes, [])
-
-
-def departure_verb(lane: Lane) -> str:
+def departure_verb(lane: Lane, fate: str = "") -> str:
     """Return how a departed member went: "failed", "lost its connection" or "left".
 
-    It died if it lost messages without being slow.
+    It failed if it lost messages without being slow. The `fate` of its client can make the verb
+    "was killed" or "exited" instead.
     """
+    if fate in ("killed", "exited"):
+        return "was killed" if fate == "killed" else fate
     if lane.lost and not lane.slow:
         return "failed"
     return "lost its connection" if lane.gone == "lost" else "left"
@@ -182,8 +175,11 @@ def describe_groups(state: State, groups: list[Group], *, with_names: bool = Tru
     return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} received messages.")
 
 
-def list_notes(state: State, groups: list[Group], *, fairness: bool = True) -> Iterator[str]:
-    """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
+def list_notes(state: State, groups: list[Group], *, for_picture: bool = False) -> Iterator[str]:
+    """Yield sentences for the note, most important first: typos, losses, fairness, membership changes.
+
+    With `for_picture`, they leave out the statistics, and describe departures as the picture's rows do.
+    """
     consumed = {p for group in groups if group.consumer for p in group_patterns(group)}
     if any(competes(p, consumed) for group in groups if not group.consumer for p in group_patterns(group)):
         yield "A queue group and a consumer share nothing: each gets its own copy of a message."
@@ -191,20 +187,21 @@ def list_notes(state: State, groups: list[Group], *, fairness: bool = True) -> I
     groups = [group for group in groups if not group.consumer]
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
     departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
+    fates = {lane.client: find_fate(state, lane.client) for _, lane in lanes if lane.gone and for_picture}
     yield from _notes_on_several_groups(state, groups)
-    yield from _notes_on_losses(groups, lanes)
+    yield from _notes_on_losses(groups, lanes, fates)
     yield from _notes_on_external_members([lane for _, lane in lanes if lane.is_external])
-    if fairness and len(groups) == 1:
+    if not for_picture and len(groups) == 1:
         yield from _notes_on_fairness(groups[0])
     for group in groups:
         yield from _notes_on_undelivered(state, group)
-    yield from _notes_on_departures(groups, departed)
-    if not fairness and (plain := [lane.label for lane in plain_lanes(state).values() if lane.count]):
+    yield from _notes_on_departures(groups, departed, fates)
+    if for_picture and (plain := [lane.label for lane in plain_lanes(state).values() if lane.count]):
         yield f"{short_name(plain[-1])} is in no group, so it gets its own copies."
     late = [lane for _, lane in lanes if lane.joined_after and lane.alive]
     if len(late) == 1:
         yield f"{short_name(late[0].label)} joined after message {format_int(late[0].joined_after)}."
-    if fairness and any(g.bulk for g in groups):
+    if not for_picture and any(g.bulk for g in groups):
         yield "Messages were counted in bulk, so it is unknown which member received which."
     elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
         yield _describe_choice(state, groups[0])
@@ -228,11 +225,13 @@ def _notes_on_several_groups(state: State, groups: list[Group]) -> Iterator[str]
         yield "Members with the same queue name share messages only if their subjects overlap."
 
 
-def _notes_on_losses(groups: list[Group], lanes: list[tuple[Group, Lane]]) -> Iterator[str]:
+def _notes_on_losses(
+    groups: list[Group], lanes: list[tuple[Group, Lane]], fates: dict[str, str]
+) -> Iterator[str]:
     """Yield a sentence on the messages that members lost, if there are any."""
     lossy = [(g, lane) for g, lane in lanes if lane.lost]
     if len(lossy) == 1 and not any(g.evicted_lost for g in groups):
-        yield _describe_loss(*lossy[0])
+        yield _describe_loss(lossy[0][1], fates.get(lossy[0][1].client, ""))
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
         receivers = join_names([short_name(lane.label) for _, lane in lossy[:4]])
@@ -269,14 +268,22 @@ def _notes_on_undelivered(state: State, group: Group) -> Iterator[str]:
     if group.unserved:
         amount = pluralize(group.unserved, "message")
         yield f"The server knew no member for {amount}; a SUB may not have reached it."
-    if missing := _count_missing(state, group):
+    if missing := count_missing(state, group):
         yield f"No member has reported {format_int(missing)} of {pluralize(group.issued, 'message')}."
 
 
-def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]) -> Iterator[str]:
+def _notes_on_departures(
+    groups: list[Group], departed: list[tuple[Group, Lane]], fates: dict[str, str]
+) -> Iterator[str]:
     """Yield a sentence on the members that have left without losses, if they are few or were the last."""
-    if departed and not any(g.alive for g in groups):
-        yield "All members have left." if len(departed) > 1 else "Its only member has left."
+    names: dict[str, list[str]] = {"killed": [], "exited": [], "left": []}
+    for _, lane in departed:
+        names.get(fates.get(lane.client, ""), names["left"]).append(short_name(lane.label))
+    ways = [way for way, members in names.items() if members]
+    auxiliaries = ("was", "were") if ways == ["killed"] else ("has", "have")
+    if len(ways) == 1 and not any(g.alive for g in groups):
+        members = f"All members {auxiliaries[1]}" if departed[1:] else f"Its only member {auxiliaries[0]}"
+        yield f"{members} {ways[0]}."
     elif len(departed) == 1:
         group, lane = departed[0]
         others = [other for other in group.lanes.values() if other.alive]
@@ -284,9 +291,11 @@ def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]
         is_replaced = group.seen > lane.left_after and any(other.opened <= lane.closed for other in others)
         after = f"; {heirs} took over" if is_replaced else ""
         number = format_int(lane.left_after)
-        yield f"{short_name(lane.label)} {departure_verb(lane)} after message {number}{after}."
+        verb = departure_verb(lane, fates.get(lane.client, ""))
+        yield f"{short_name(lane.label)} {verb} after message {number}{after}."
     elif 1 < len(departed) < 5:
-        yield f"{join_names([short_name(lane.label) for _, lane in departed])} left."
+        verbs = {"killed": inflect(len(names["killed"]), "was killed", "were killed")}
+        yield "; ".join(f"{join_names(names[way])} {verbs.get(way, way)}" for way in ways) + "."
 
 
 def _describe_choice(state: State, group: Group) -> str:
@@ -300,7 +309,7 @@ def _describe_choice(state: State, group: Group) -> str:
     return f"Members {near} are preferred; others receive messages only if there are none."
 
 
-def _describe_loss(group: Group, lane: Lane) -> str:
+def _describe_loss(lane: Lane, fate: str) -> str:
     """Return a sentence on the messages that a member lost, and why."""
     name = short_name(lane.label)
     subject = f"{pluralize(lane.lost, 'message')} were" if lane.lost > 1 else "One message was"
@@ -308,14 +317,14 @@ def _describe_loss(group: Group, lane: Lane) -> str:
         subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
         return f"{name} was too slow: {subject[0].lower()}{subject[1:]} dropped unread."
-    departure = f"{name} {departure_verb(lane)} after message {format_int(lane.left_after)}. "
+    departure = f"{name} {departure_verb(lane, fate)} after message {format_int(lane.left_after)}. "
     start, end = departure if lane.gone else "", "lost; core NATS does not redeliver."
     verb = "was" if lane.lost == 1 else "were"
     long = f"{start}{subject} in flight to {'it' if start else name} and {verb} {end}"
     return long if len(long) <= NOTE else f"{start}{subject} {end}"
 
 
-def _count_missing(state: State, group: Group) -> int:
+def count_missing(state: State, group: Group) -> int:
     """Return how many messages were published to a batch-counted group, but no member has reported.
 
     Return 0 until a second after the last publish or arrival, and for groups with an external member.
@@ -325,95 +334,3 @@ def _count_missing(state: State, group: Group) -> int:
     newest = state.messages.get(state.newest)
     latest = max(group.last, newest.t if newest else 0.0)
     return max(0, group.issued - group.total) if group.bulk and state.now > latest + 1 else 0
-
-
-def table(state: State) -> Table:
-    """Return the table: a row per group, member and plain subscriber; a counter table if attached."""
-    if state.is_attached:
-        return build_chart(state).table()
-    columns = ["group", "member", "messages", "lost", "expected share", "notes"]
-    result, marks = Table(columns=columns, rows=[], keys=[]), locate_rows(state)
-
-    def add(key: str, names: tuple[str, str], count: int, lost: int | str, share: str, notes: str) -> None:
-        losses = lost if isinstance(lost, str) else format_int(lost) if lost else ""
-        result.rows.append([*names, format_int(count), losses, share, notes])
-        result.keys.append(marks[key])
-
-    groups, others = split_groups(state)
-    for group in groups:
-        name, ever = group.name, len(notable_lanes(group)) + group.evicted
-        members = pluralize(len(group.alive), "member")
-        members += f" now, {format_int(ever)} in all" * (ever > len(group.alive))
-        add(f"hull/{name}", (name, members), group.total, group.losses, "", describe_fairness(state, group))
-        shown, rest = _split_lanes(state, group)
-        for lane in shown:
-            share, notes = format_share(lane) if lane.var > 0 else "", _describe_member(state, lane)
-            key = f"lane/{name}/{lane.label}"
-            add(key, (name, lane.label), lane.count, format_losses(lane), share, notes)
-        if rest:
-            total, lost = sum(lane.count for lane in rest), sum(lane.lost for lane in rest)
-            key = f"lane/{name}/{rest[0].label}"
-            add(key, (name, f"{len(rest)} more"), total, lost, "", format_spread(rest))
-        if group.evicted:
-            earlier = f"{format_int(group.evicted)} earlier"
-            add(f"hull/{name}", (name, earlier), group.evicted_count, group.evicted_lost, "", "")
-    if others:
-        notes = f"of {len(state.groups)} {'recent ' * bool(state.evicted_groups)}groups"
-        add(f"hull/{others[0].name}", (f"{len(others)} more", ""), sum(g.total for g in others), 0, "", notes)
-    lanes = list(plain_lanes(state).values())
-    for lane in lanes[:MAX_PLAIN]:
-        copies = "receives every message" if gets_all(state, lane) else "gets its own copies"
-        notes = ", ".join(filter(None, ("" if lane.is_external else copies, _describe_member(state, lane))))
-        add(f"plain/{lane.label}", ("", lane.label), lane.count, format_losses(lane), "", notes)
-    if rest := lanes[MAX_PLAIN:]:
-        total = sum(lane.count for lane in rest)
-        add(f"plain/{rest[0].label}", ("", f"{len(rest)} more"), total, 0, "", "copies")
-    return result
-
-
-def format_losses(lane: Lane) -> str:
-    """Return a lane's losses as a count with known message numbers, e.g. "2 (#7, #9)"; "" if none."""
-    if not lane.lost:
-        return ""
-    numbers = ", ".join(f"#{n}" for n in lane.numbers)
-    return f"{format_int(lane.lost)} ({numbers})" if numbers else format_int(lane.lost)
-
-
-def server_of(state: State, lane: Lane) -> str:
-    """Return the server that a lane's client is connected to; "" if unknown or the lab has only one."""
-    return state.places.get(lane.client, "") if len(state.clusters) > 1 else ""
-
-
-def _describe_member(state: State, lane: Lane) -> str:
-    """Return a lane's "notes" cell: its server, whether external, when it joined or left."""
-    parts = [f"on {server_of(state, lane)}"] if server_of(state, lane) else []
-    if lane.is_external:
-        parts.append("external client")
-    if lane.gone:
-        parts.append(f"{departure_verb(lane)} after message {format_int(lane.left_after)}")
-    elif lane.joined_after:
-        parts.append(f"joined after message {format_int(lane.joined_after)}")
-    return ", ".join(parts)
-
-
-def describe_fairness(state: State, group: Group) -> str:
-    """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
-    parts = [f"consumer {short_name(group.consumer)}"] if group.consumer else []
-    parts += [f"{format_redelivered(group)} redelivered"] * bool(group.redelivered)
-    counts = {
-        "more to unknown clients": count_unattributed(state, group),
-        "for which the server knew no member": group.unserved,
-    }
-    parts += [f"{format_int(count)} {text}" for text, count in counts.items() if count]
-    if group.p is not None:
-        verdict = "normal random variation"
-        if group.fair is False:
-            verdict = "fewer than 1 in 1000 random distributions are this uneven"
-        elif group.p < P_UNEVEN:
-            verdict = f"about 1 in {1 / group.p:.0f} random distributions is this uneven"
-        parts.append(f"{format_spread(notable_lanes(group))}, χ² {group.chi2:.0f}: {verdict}")
-    if group.missed:
-        parts.append(f"{format_int(group.missed)} missed while the group had no members")
-    if missing := _count_missing(state, group):
-        parts.append(f"{format_int(missing)} of {format_int(group.issued)} not reported by any member")
-    return "; ".join(parts)

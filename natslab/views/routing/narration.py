@@ -12,7 +12,6 @@ from natslab.tape.observations import Observation, Significance
 from natslab.tape.observations.observation import quote
 from natslab.tape.subject import matches, tokens
 from natslab.views._faults import is_fault
-from natslab.views._shares import format_shares
 from natslab.views.routing.rules import relevant_mappings, shown_rules
 from natslab.views.routing.state import GAP, MAX_NAMED, Message, Series, State, Subscription
 from natslab.views.routing.summary import build_headline, build_note, describe_untraced, find_miss
@@ -172,7 +171,7 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
         if message.mapping:
             pieces.append(_describe_mapping(state, message))
         elif series.undelivered and series.subjects[1:]:
-            pieces.insert(0, f"A message to {short_name(series.undelivered_subject)} reached nobody.")
+            pieces.insert(0, f"A message to {_name_subject(series.undelivered_subject)} reached nobody.")
         elif miss:
             pieces.insert(0, sanitize_text(miss.brief))
         else:
@@ -193,7 +192,7 @@ def _describe_shown(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
         fitting = [text for text in publishes if len(text) + len(join_note(pieces)) < NOTE]
         pieces = [*fitting[:1], *pieces]
     if is_latest and state.mode == "live" and series.undelivered and shown.reached:
-        pieces.insert(0, f"An earlier message to {short_name(series.undelivered_subject)} reached nobody.")
+        pieces.insert(0, f"An earlier message to {_name_subject(series.undelivered_subject)} reached nobody.")
     text = join_note(pieces)
     return sentence, note if text == remark else [(text, "")]
 
@@ -242,7 +241,7 @@ def _describe_origin(series: Series, last: Message) -> str:
     who = _list_names(series.publishers, MAX_NAMED, "clients")
     who = re.sub(r"^(you|several)(?=$|,| )", lambda match: match[0].capitalize(), who)
     subjects, ends = _list_names(series.subjects, MAX_NAMED, "subjects"), [series.first, last.payload]
-    texts = [f"{who} sent them to {subjects}.", ""]
+    texts = [f"{who} published to {subjects}.", ""]
     if all(map(quote, ends)) and ends[0] != ends[1] and not (last.mapping or series.publishers[1:]):
         texts.insert(0, f"{who} sent “{quote(ends[0])}” … “{quote(ends[1])}” to {subjects}.")
     return sanitize_text(first_short(*texts))
@@ -259,15 +258,26 @@ def _describe_mapping(state: State, message: Message) -> str:
 
 def _describe_series(series: Series) -> str:
     """Return a sentence on who got how many messages of a series, and how many reached nobody."""
-    lead = f"Of the last {pluralize(series.count, 'message')},"
-    lost = [f"{format_int(series.undelivered)} reached nobody"] * bool(series.undelivered)
-    shares = format_shares(sorted(series.shares.items()), "subscribers")
-    total = [f"{format_int(series.count - series.undelivered)} arrived"]
-    if len(series.shares) > 2 and lost:
-        shares = total
-    elif len(series.shares) > 2 and len(set(series.shares.values())) > 1:  # the cards have their counts
-        return f"The last {format_int(series.count)} messages went to {len(series.shares)} subscribers."
-    return first_short(*(f"{lead} {join_names(parts)}." for parts in (shares + lost, total + lost) if parts))
+    messages, counts = f"last {pluralize(series.count, 'message')}", set(series.shares.values())
+    total = f"{format_int(series.count - series.undelivered)} arrived"
+    lost = f"{format_int(series.undelivered)} reached nobody" * bool(series.undelivered)
+    if series.undelivered == series.count:
+        return f"The {messages} reached nobody."
+    if len(series.shares) > 2 and not lost:  # the cards have their counts
+        each = "each " * (counts == {series.count})
+        return f"The {messages} {each}went to {len(series.shares)} subscribers."
+    brief = f"Of the {messages}, {join_names(filter(None, (total, lost)))}."
+    if not 0 < len(series.shares) <= 2:
+        return brief
+    shares = join_names(
+        f"{short_name(name)} got {format_int(n)}" for name, n in sorted(series.shares.items())
+    )
+    return first_short(f"Of the {messages}, {shares}{lost and '; '}{lost}.", brief)
+
+
+def _name_subject(subject: str) -> str:
+    """Return a subject for a sentence, in which a single token could be taken for the name of a client."""
+    return "the subject " * ("." not in subject) + short_name(subject)
 
 
 def concerns(state: State, observation: Observation) -> bool:

@@ -27,7 +27,7 @@ def draw_publishers(state: State, shown: Shown) -> Element | None:
     if len(ranked) > MAX_CARDS:
         ranked[MAX_CARDS - 1 :] = [("", [name for _, members in ranked[MAX_CARDS - 1 :] for name in members])]
     cards = boxes.columns(*(_draw_card(state, *family) for family in ranked), min_width=380, line_gap=6)
-    total = Count(len(names), len(state.publishers) < MAX_CLIENTS).format("publisher")
+    total = Count(len(names), len(state.publishers) < MAX_CLIENTS).format() + " in all"
     return parts.section("pubs", "Publishers", cards, remark=total)
 
 

@@ -6,7 +6,6 @@ import itertools
 from collections.abc import Iterable, Sequence
 from typing import Literal, NamedTuple
 
-from natslab._util.text import pluralize
 from natslab.drawing import boxes
 from natslab.drawing.boxes import Block, Element
 from natslab.drawing.text import sanitize_text, text_width
@@ -19,7 +18,7 @@ _STYLES = {
     "subject": ("fill ink", 1.0, f"{FONT} ground"),
     "literal": ("fill panel2", 1.0, FONT),
     "wildcard": ("fill flight", 0.22, f"{FONT} w6"),
-    "mismatch": ("fill dead", 1.0, f"{FONT} on dead"),
+    "mismatch": ("fill dead", 1.0, f"{FONT} w6 on dead"),
 }
 
 
@@ -30,11 +29,20 @@ class Token(NamedTuple):
     style: Literal["subject", "literal", "wildcard", "mismatch"]
     spans: bool = False
     is_words: bool = False
+    brief: str = ""  # a shorter text, which it shows rather than begin a new line
+
+    @property
+    def classes(self) -> str:
+        """The classes of its text."""
+        return _STYLES[self.style][2].replace(FONT, "t12" if self.is_words else FONT)
 
     @property
     def width(self) -> float:
         """The pixels that it needs."""
-        return max(MIN_WIDTH, text_width(sanitize_text(self.text), FONT) + 2 * PADDING + 1)
+        return max(
+            MIN_WIDTH,
+            text_width(sanitize_text(self.text), self.classes if self.is_words else FONT) + 2 * PADDING + 1,
+        )
 
 
 def split_subject(subject: str) -> list[Token]:
@@ -45,7 +53,7 @@ def split_subject(subject: str) -> list[Token]:
 def split_pattern(parts: Sequence[str | int], fail: int = -1, excess: int = 0) -> list[Token]:
     """Return the tokens of a pattern; a number stands for that many different ones.
 
-    `fail` is the index of the token that did not match, unless the subject had `excess` tokens left over.
+    `fail` is the index of the token that did not match, unless the subject has `excess` extra tokens.
     """
     result = []
     for i, part in enumerate(parts):
@@ -53,7 +61,7 @@ def split_pattern(parts: Sequence[str | int], fail: int = -1, excess: int = 0) -
         token = Token(text, "wildcard" if text in ("*", ">") else "literal", text == ">", text != part)
         result.append(token._replace(style="mismatch") if i == fail and excess <= 0 else token)
     if excess > 0:
-        result.append(Token(f"{pluralize(excess, 'token')} left over", "mismatch", True, True))
+        result.append(Token(f"{excess} extra", "mismatch", True, True, f"+{excess}"))
     return result
 
 
@@ -74,7 +82,8 @@ def draw_tokens(key: str, row: Sequence[Token], columns: Sequence[float] = (), c
     def measure(available: float) -> Block:
         lines: list[list[tuple[Element | None, float | None]]] = [[]]
         x, room = 0.0, available - SEPARATOR
-        for i, token in enumerate(row):
+        for i, whole in enumerate(row):
+            token = whole._replace(text=whole.brief) if whole.brief and x + whole.width > room else whole
             width = min(room, max([token.width, *columns[i : i + 1]]))
             if lines[-1] and x + width > room:
                 lines.append([])
@@ -93,8 +102,7 @@ def draw_tokens(key: str, row: Sequence[Token], columns: Sequence[float] = (), c
 
 
 def _draw_token(key: str, token: Token) -> Element:
-    paint, opacity, classes = _STYLES[token.style]
-    classes = classes.replace(FONT, "t12") if token.is_words else classes
-    text = boxes.text(f"{key}/text", token.text, classes, "middle")
+    paint, opacity, _ = _STYLES[token.style]
+    text = boxes.text(f"{key}/text", token.text, token.classes, "middle")
     padding = PADDING, 2.5 if token.is_words else 2
     return boxes.panel(key, text, paint, padding=padding, radius=5, opacity=opacity)

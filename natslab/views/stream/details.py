@@ -71,7 +71,8 @@ def _draw_gauges(state: State, stream: Stream) -> Iterator[Element]:
         bar = parts.bar(f"{key}/bar", used / limit, "ink2", (0, 1)) if limit else None
         line = command("%js stream edit", stream.name, flags=f"--{flag} …")
         title = f"{name}: {value}{suffix or ', no limit'}. To change it: {line}"
-        gauge = boxes.stack(boxes.spread(boxes.text(f"{key}/what", name, "t13 ink2"), number), bar, gap=2)
+        # At the far end of its column, the number would seem to belong to the next name.
+        gauge = boxes.stack(boxes.wrap(boxes.text(f"{key}/what", name, "t13 ink2"), number), bar, gap=2)
         yield boxes.group(key, gauge, title=title, state={name: value})
 
 
@@ -81,10 +82,7 @@ def _list_facts(state: State, stream: Stream) -> Iterator[tuple[str, str]]:
     ends = f"first {format_int(stream.first)}, last {format_int(last)}"
     yield f"first/{name}", f"Sequences: {ends if stream.messages else f'next {format_int(last + 1)}'}"
     if reasons := stream.reasons.most_common():
-        counts = (
-            f"{Count(n, stream.record.is_complete).format()} {LONG_REASONS.get(why, why)}"
-            for why, n in reasons
-        )
+        counts = (f"{Count(n, stream.record.is_complete).format()} {_name_reason(why)}" for why, n in reasons)
         yield f"stream/{name}/removals", f"Removed: {', '.join(counts)}"
     if slot := next_to_expire(stream):
         left = format_duration(max(0.0, stream.expires(slot) - state.now))
@@ -93,6 +91,11 @@ def _list_facts(state: State, stream: Stream) -> Iterator[tuple[str, str]]:
         oldest = next((seq for seq, each in stream.slots.items() if each.t >= state.now - limits.window), 0)
         scope = f"covers message {format_int(oldest)} and later ones" if oldest else "has passed for all"
         yield f"window/{name}", f"The duplicate window of {format_duration(limits.window)} {scope}"
+
+
+def _name_reason(why: str) -> str:
+    """Return the words that follow a number of removed messages, such as "by max_msgs" or "purged"."""
+    return LONG_REASONS.get(why, why).removeprefix("discarded ").removeprefix("removed ")
 
 
 def draw_shelf_heading(stream: Stream, subject: str, *, has_count: bool = True) -> Element:

@@ -10,6 +10,7 @@ from natslab.drawing.boxes import Element, Sheet
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name
+from natslab.tape.event import SKIPPED
 from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.subject import example
 from natslab.views import _parts as parts
@@ -85,13 +86,16 @@ def _list_controls(state: State) -> list[Action]:
 def _list_legend(cards: list[Card]) -> list[Legend]:
     """Return a legend entry for each kind of dot. The cards have the counts."""
     streams = [card.stream for card in cards if card.stream.exists]
-    colours = {colour for card in cards for colour, _ in card.key_entries}
+    has_gaps = any(each.last - each.record.start >= each.messages for each in streams)
+    has_vacancies = any(not each.record.is_complete or each.record.drops.get(SKIPPED) for each in streams)
     entries = {
         ("edge stored base-panel2", "stored"): any(each.messages for each in streams),
-        ("ghost", "no message"): any(each.last - each.record.start >= each.messages for each in streams),
-        ("flight fill", "ack pending"): "flight" in colours,
-        ("retry fill", "due again"): "retry" in colours,
-        ("done fill", "done"): "done" in colours,
-        ("dead fill", "rejected or given up"): "dead" in colours or any(each.refused for each in streams),
+        ("ghost", "no message" if has_vacancies else "removed"): has_gaps,
+        **{
+            (f"{colour} fill", words.partition(":")[0]): colour not in ("stored", "ghost")
+            for card in cards
+            for colour, words in card.key_entries
+        },
+        ("dead fill", "rejected"): any(each.refused for each in streams),
     }
     return [Legend(classes, "circle", word) for (classes, word), occurs in entries.items() if occurs]
