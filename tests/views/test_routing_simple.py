@@ -9,6 +9,7 @@ from natslab.tape.event import Conn
 from natslab.views import routing
 from natslab.views.routing.receivers import MAX_CARDS
 from natslab.views.routing.state import MAX_HOPS
+from tests.kit.wording import mentions
 from tests.views.pictures import PANE_HEIGHT, check_simple, keyed, keys, numbers
 from tests.views.routings import Story, mismatches, shop
 
@@ -105,3 +106,67 @@ def test_the_count_of_extra_tokens_fits_beside_a_short_pattern():
     marks = keyed(routing.draw(story.state))
     first, extra = (marks[f"sub/ann/1/subject/{i}"] for i in (0, 3))
     assert extra.y == pytest.approx(first.y, abs=1) and "sub/ann/1/subject/3/text/2" not in marks
+
+
+def test_a_full_wildcard_lies_below_all_the_tokens_that_it_matches():
+    story = Story().sub("ann", "orders.>")
+    story.pub("till", "orders.europe.france.new")
+    marks = keyed(routing.draw(story.state))
+    first, last = (marks[f"msg/{story.state.last.id}/subject/{i}"] for i in (1, 3))
+    assert marks["sub/ann/1/subject/1"].w == pytest.approx(last.x + last.w - first.x, abs=1)
+
+
+def test_subscriptions_that_differ_at_different_tokens_do_not_share_a_card():
+    story = Story()
+    for i in range(10):
+        story.sub(f"c{i}", "orders.eu.paid" if i < 4 else "orders.us.new")
+    story.pub("till", "orders.eu.new")
+    marks = keyed(draw(story))
+    assert mentions(marks["family/sub/c0/1"].title, 4, 3) and mentions(marks["family/sub/c4/1"].title, 6, 2)
+
+
+def test_a_queue_groups_card_counts_the_members_that_it_does_not_list():
+    story = Story()
+    for i in range(20):
+        story.sub(f"w{i}", "jobs", "q")
+    story.pub("boss", "jobs")
+    marks = keyed(draw(story))
+    listed = sum(f"sub/w{i}/1" in marks for i in range(20))
+    assert mentions(marks["queue/jobs/q/more/text"].runs[0][0], 20 - listed)
+
+
+def test_only_the_cards_of_receivers_have_a_blue_outline():
+    story = Story().sub("ann", "news").sub("ben", "sport")
+    story.pub("editor", "news")
+    marks = keyed(draw(story))
+    assert ["flight" in marks[f"sub/{name}/1"].marks[0].classes for name in ("ann", "ben")] == [True, False]
+
+
+def test_a_message_that_the_server_refused_is_rejected_and_not_dropped():
+    story = Story()
+    story.pub("till", "orders.new", refused="Permissions Violation for Publish")
+    assert [flight.end for flight in draw(story).flights] == ["refused"]
+
+
+def test_the_busiest_publishers_get_the_cards():
+    story, names = Story(), string.ascii_lowercase[:10]
+    for count, name in enumerate(names, 1):
+        for _ in range(count):
+            story.pub(name, "news")
+    marks = keyed(routing.draw(story.state))
+    assert [name for name in names if f"pub/{name}" in marks] == list(names[3:])
+    assert marks["pub/more"].state["published"] == 1 + 2 + 3
+
+
+@pytest.mark.parametrize(
+    ("subscribers", "subjects", "figures"),
+    [("abc", "xxxxxx", "63"), ("abc", "xxxxxy", "651"), ("ab", "xxxxxy", "6551"), ("abc", "yyyyyy", "6")],
+)
+def test_the_headline_of_a_series_has_only_the_numbers_that_it_needs(subscribers, subjects, figures):
+    story = Story()
+    for name in subscribers:
+        story.sub(name, "x")
+    for subject in subjects:
+        story.t -= 0.4
+        story.pub("till", subject)
+    assert "".join(filter(str.isdigit, routing.draw(story.state).sentence[0][0])) == figures
