@@ -9,13 +9,14 @@ from natslab.drawing import boxes
 from natslab.drawing.boxes import Element
 from natslab.drawing.text import short_name
 from natslab.tape.ledger.records import Attempt, Cell, Consumer
+from natslab.tape.ledger.settle import MAX_IN_PROGRESS_ACKS
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import COLOURS
 from natslab.views._message_rows import EXCLUDED, find_known_status
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import ack_actions
-from natslab.views.acks.state import MAX_WPI, State
-from natslab.views.acks.summary import format_attempt
+from natslab.views.acks.phrases import format_attempt
+from natslab.views.acks.state import State
 from natslab.views.acks.timeline import draw_attempts
 
 _TOKENS = ("ack subject", "stream", "consumer", "attempt", "sequence", "delivery", "timestamp, ns", "pending")
@@ -36,17 +37,25 @@ def draw_counters(state: State, consumers: list[Consumer]) -> Element:
     rows = []
     for consumer in consumers:
         key, mismatches = f"says/{consumer.key}", analysis.find_mismatches(state, consumer)
-        figures = [boxes.text(f"{key}/none", "no report yet", parts.REMARK)]
+        warnings = {
+            analysis.COUNTERS[k]: f"this view counts {format_int(n)}" for k, (_, n) in mismatches.items()
+        }
+        # Where one line is too short, it breaks between the counters and the settings.
+        sets = [boxes.text(f"{key}/none", "no report yet", parts.REMARK)]
         if consumer.reported_at >= 0:
-            warnings = {
-                analysis.COUNTERS[k]: f"this view counts {format_int(n)}" for k, (_, n) in mismatches.items()
-            }
-            figures = [
-                _draw_figure(f"{key}/{name}", name, value, "t14 w6 num", warnings.get(name, ""))
-                for name, value in _list_counters(consumer)
+            sets = [
+                boxes.wrap(
+                    *(
+                        _draw_figure(f"{key}/{name}", name, value, "t14 w6 num", warnings.get(name, ""))
+                        for name, value in figures
+                    ),
+                    gap=14,
+                    line_gap=8,
+                )
+                for figures in (_list_counters(consumer), _list_settings(consumer))
             ]
         name = boxes.text(f"{key}/name", consumer.name * (len(consumers) > 1), "t13 w6")
-        rows.append(boxes.stack(name, boxes.wrap(*figures, gap=14, line_gap=8)))
+        rows.append(boxes.stack(name, boxes.wrap(*sets, gap=28, line_gap=8)))
     return parts.section("says", "The server's counters", *rows, remark="from its latest report", gap=12)
 
 
@@ -57,6 +66,9 @@ def _list_counters(consumer: Consumer) -> Iterator[tuple[str, str]]:
         yield "subscriber", "yes" if reported["bound"] else "none"
     else:
         yield "waiting pulls", format_int(reported["waiting"])
+
+
+def _list_settings(consumer: Consumer) -> Iterator[tuple[str, str]]:
     if consumer.ack != "explicit":
         yield "ack_policy", consumer.ack
     if consumer.ack == "none":
@@ -69,7 +81,7 @@ def _list_counters(consumer: Consumer) -> Iterator[tuple[str, str]]:
             f"{consumer.ack_wait:g} s" if consumer.ack_wait < 120 else f"{consumer.ack_wait / 60:g} min",
         )
     for name, limit in (("max_deliver", consumer.max_deliver), ("max_ack_pending", consumer.limit)):
-        yield name, format_int(limit) if limit > 0 else "none"
+        yield name, format_int(limit) if limit > 0 else "no limit"
 
 
 def draw_selection(state: State) -> Element | None:
@@ -110,7 +122,7 @@ def _explain_no_attempts(state: State, consumer: Consumer, seq: int) -> str:
 
 def _describe_attempt(consumer: Consumer, cell: Cell, attempt: Attempt, now: float) -> str:
     """Return a line about one delivery, such as "Attempt 1 of 3 to w1: +WPI, +ACK after 2.5 s"."""
-    restarts = f"+WPI ×{len(attempt.wpi)}" + " or more" * (len(attempt.wpi) >= MAX_WPI)
+    restarts = f"+WPI ×{len(attempt.wpi)}" + " or more" * (len(attempt.wpi) >= MAX_IN_PROGRESS_ACKS)
     steps = [restarts if attempt.wpi[1:] else "+WPI"] * bool(attempt.wpi)
     wait = consumer.wait(attempt.n)
     is_overdue = attempt is cell.last and consumer.shown(cell, now) == "expired"

@@ -10,16 +10,18 @@ from natslab.drawing.boxes import Element, Sheet
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name
+from natslab.tape.event import SKIPPED
 from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.subject import example
 from natslab.views import _parts as parts
 from natslab.views._columns import list_headline_events
-from natslab.views._contract import blank_scene, describe_outage
+from natslab.views._contract import blank_scene
 from natslab.views._counts import list_some
 from natslab.views.stream.card import Card
 from natslab.views.stream.details import draw_details
+from natslab.views.stream.headline import write_headline
 from natslab.views.stream.state import State, Stream
-from natslab.views.stream.summary import MAX_CARDS, describe, describe_stream, timed_headline
+from natslab.views.stream.summary import MAX_CARDS
 
 TITLE = "Stream"
 SIMPLE = FLUID = True
@@ -29,7 +31,7 @@ SOURCES = "from stream state and PubAcks"
 @with_render_scope
 def draw(state: State) -> Scene:
     """Return the scene of the stored and removed messages of each stream."""
-    scene = blank_scene(state, "stream", TITLE, SOURCES, *_write_headline(state))
+    scene = blank_scene(state, "stream", TITLE, SOURCES, *write_headline(state))
     if not (shown := state.shown):
         return scene
     events = list_headline_events(state)
@@ -45,17 +47,6 @@ def draw(state: State) -> Scene:
     scene.flights = [flight for card in cards for flight in _list_flights(state, card.stream, sheet)]
     scene.legend = _list_legend(cards) if state.detail else []
     return scene
-
-
-def _write_headline(state: State) -> tuple[str, str]:
-    shown = state.shown
-    if not shown and not describe_outage(state):
-        name = f" {short_name(state.of[0])}" if state.of else ""
-        note = "Once it is created, the messages that it stores will appear here."
-        return f"There is no stream{name} yet.", note
-    if len(shown) == 1 and shown[0].exists and len(shown[0].reasons) > 1:
-        return describe_stream(shown[0], has_two_lines=True), describe(state)[1]
-    return timed_headline(state), describe(state)[1]
 
 
 def _draw_others(streams: list[Stream]) -> Element | None:
@@ -95,13 +86,16 @@ def _list_controls(state: State) -> list[Action]:
 def _list_legend(cards: list[Card]) -> list[Legend]:
     """Return a legend entry for each kind of dot. The cards have the counts."""
     streams = [card.stream for card in cards if card.stream.exists]
-    colours = {colour for card in cards for colour, _ in card.key_entries}
+    has_gaps = any(each.last - each.record.start >= each.messages for each in streams)
+    has_vacancies = any(not each.record.is_complete or each.record.drops.get(SKIPPED) for each in streams)
     entries = {
         ("edge stored base-panel2", "stored"): any(each.messages for each in streams),
-        ("ghost", "no message"): any(each.last - each.record.start >= each.messages for each in streams),
-        ("flight fill", "ack pending"): "flight" in colours,
-        ("retry fill", "due again"): "retry" in colours,
-        ("done fill", "done"): "done" in colours,
-        ("dead fill", "rejected or given up"): "dead" in colours or any(each.refused for each in streams),
+        ("ghost", "no message" if has_vacancies else "removed"): has_gaps,
+        **{
+            (f"{colour} fill", words.partition(":")[0]): colour not in ("stored", "ghost")
+            for card in cards
+            for colour, words in card.key_entries
+        },
+        ("dead fill", "rejected"): any(each.refused for each in streams),
     }
     return [Legend(classes, "circle", word) for (classes, word), occurs in entries.items() if occurs]
