@@ -123,7 +123,8 @@ def _draw_remarks(state: State, shown: Shown) -> list[Element]:
         )
         remarks["none"] = "No subscription matches." if state.is_attached or state.of else remarks["none"]
     if (unshown := len(cards.list_streams(shown)) - MAX_STREAMS) > 0:
-        remarks["stream/more"] = f"{pluralize(unshown, 'more stream')} stored messages too."
+        verb = "would store it" if shown.message and shown.message.dry else "stored messages"
+        remarks["stream/more"] = f"{pluralize(unshown, 'more stream')} {verb} too."
     if state.mode == "live" and not state.is_attached:
         can_publish = (v.sub.open and v.sub.client not in state.client_accounts for v in shown.verdicts)
         remarks["hint"] = "Click a subscription to publish a message that matches it." * any(can_publish)

@@ -95,7 +95,7 @@ def _list_facts(state: State, stream: Stream) -> Iterator[tuple[str, str]]:
 
 def _name_reason(why: str) -> str:
     """Return the words that follow a number of removed messages, such as "by max_msgs" or "purged"."""
-    return LONG_REASONS.get(why, why).removeprefix("discarded ").removeprefix("removed ")
+    return LONG_REASONS.get(why, why).removeprefix("removed ")
 
 
 def draw_shelf_heading(stream: Stream, subject: str, *, has_count: bool = True) -> Element:

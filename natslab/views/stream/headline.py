@@ -22,12 +22,7 @@ def write_headline(state: State) -> tuple[str, str]:
         sentence = describe_stream(shown[0], has_two_lines=True)
     elif len(shown) == 1:
         sentence = _add_time_left(sentence, shown[0], state.now)
-    return _use_drawn_word(sentence), _use_drawn_word(note)
-
-
-def _use_drawn_word(text: str) -> str:
-    """Return a text of the summary with the drawing's word for a message that a limit has removed."""
-    return text.replace("discarded by", "removed by").replace("discards the", "removes the")
+    return sentence, note
 
 
 def _add_time_left(sentence: str, stream: Stream, now: float) -> str:

@@ -28,9 +28,9 @@ SHORT_REASONS = {
 #: Phrases that complete "4 messages ...".
 LONG_REASONS = {
     "max_age": "expired (max_age)",
-    "max_msgs": "discarded by max_msgs",
-    "max_bytes": "discarded by max_bytes",
-    "max_msgs_per_subject": "discarded by the per-subject limit",
+    "max_msgs": "removed by max_msgs",
+    "max_bytes": "removed by max_bytes",
+    "max_msgs_per_subject": "removed by the per-subject limit",
     "ttl": "expired (TTL)",
     "rollup": "rolled up",
     "acked": "acked",
@@ -41,9 +41,9 @@ LONG_REASONS = {
     "deleted": "deleted",
     "purged": "purged",
     "marker": "expired (marker)",
-    "new max_msgs": "discarded by the new max_msgs",
-    "new max_bytes": "discarded by the new max_bytes",
-    "new max_msgs_per_subject": "discarded by the new per-subject limit",
+    "new max_msgs": "removed by the new max_msgs",
+    "new max_bytes": "removed by the new max_bytes",
+    "new max_msgs_per_subject": "removed by the new per-subject limit",
     "lost": "lost in an outage",
     "": "removed for an unknown reason",
 }

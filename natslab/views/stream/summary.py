@@ -97,8 +97,8 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
     start = f"{name} keeps {format_int(n)} of {pluralize(total, 'message')}"
     if has_two_lines and len(gone) == 2:
         reasons = _format_reasons(gone)
-        head, verb, rest = reasons.partition("discarded ")
-        reasons = head + verb + rest.replace("discarded ", "")
+        head, verb, rest = reasons.partition("removed ")
+        reasons = head + verb + rest.replace("removed ", "")
         if len(start + reasons) <= SENTENCE + 10:
             return f"{start}: {reasons}."
     causes = join_names([f"{format_int(k)} {_reason_predicate(why, k)}" for why, k in gone.items()])
@@ -126,7 +126,7 @@ def _reason_predicate(why: str, n: int) -> str:
 
 
 def _format_reasons(gone: dict[str, int]) -> str:
-    """Return removal counts by reason as text, e.g. "4 discarded by max_msgs, 2 deleted"."""
+    """Return removal counts by reason as text, e.g. "4 removed by max_msgs, 2 deleted"."""
     phrases = {why: LONG_REASONS.get(why, short_name(why, 20)) for why in gone}
     return ", ".join(
         f"{format_int(k)} {phrases[why].replace('their', 'its') if k == 1 else phrases[why]}"
@@ -278,7 +278,7 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
         rule = "" if stream.record.reused else "; sequence numbers are never reused"
         yield f"The next message gets sequence {format_int(stream.record.last + 1)}{rule}."
     if stream.full and limits.discard == "old" and limits.retention == "limits":
-        yield "The stream is full, so each new message discards the oldest."
+        yield "The stream is full, so each new message removes the oldest."
     if not stream.came and limits.mirror:
         yield "It accepts no direct publishes and only copies messages from its origin."
     elif not stream.came and limits.subjects:
