@@ -5,8 +5,10 @@ from __future__ import annotations
 import math
 import re
 import unicodedata
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
+from itertools import accumulate, chain
 
 from natslab._util.text import pluralize
 
@@ -178,7 +180,7 @@ def wrap_runs(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Ru
     """Return the runs as at most `max_lines` lines of `width` pixels; overflow becomes an ellipsis.
 
     Lines end after a space. A word that is wider than a line wraps after a dot, or else after other
-    punctuation, or else anywhere. Each line is a list of runs; no text gives one empty line.
+    punctuation, or else into parts of even width. Each line is a list of runs; no text gives one empty line.
     """
     if sum(len(text) for text, _ in runs) * 3 < width and runs_width(runs) <= width:
         return [[run for run in runs if run[0]]]
@@ -198,6 +200,15 @@ def wrap_runs(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Ru
     return lines
 
 
+@lru_cache(maxsize=4096)
+def measure_longest_word(text: str, classes: str) -> float:
+    """Return the pixels in which untrusted text wraps only at spaces, punctuation and capitals."""
+    words = [sanitize_text(text)]
+    for pattern in _BREAKS[:-1]:
+        words = [part for word in words for part in pattern.split(word)]
+    return max(text_width(word.rstrip(" "), classes) for word in words)
+
+
 def _split_to_fit(runs: Sequence[Run], width: float, level: int) -> Iterator[list[Run]]:
     """Yield the pieces between which lines may end, using the later `_BREAKS` only for those too wide."""
     pieces: list[list[Run]] = [[]]
@@ -207,11 +218,29 @@ def _split_to_fit(runs: Sequence[Run], width: float, level: int) -> Iterator[lis
                 pieces.append([])
             if part:
                 pieces[-1].append((part, classes))
+    if level == len(_BREAKS) - 1:
+        yield from _join_evenly([letter for letter in pieces if letter], width)
+        return
     for piece in filter(None, pieces):
-        if level + 1 < len(_BREAKS) and _visible_width(piece) > width:
-            yield from _split_to_fit(piece, width, level + 1)
-        else:
-            yield piece
+        yield from _split_to_fit(piece, width, level + 1) if _visible_width(piece) > width else [piece]
+
+
+def _join_evenly(letters: list[list[Run]], width: float) -> Iterator[list[Run]]:
+    """Yield a word's letters in as few parts as fit `width`, and evenly, so that no letter is left alone."""
+    offsets = list(accumulate((round(_visible_width(each) * 1e4) for each in letters), initial=0))
+
+    def fill_line(start: int) -> int:
+        return max(start + 1, bisect_right(offsets, offsets[start] + width * 1e4) - 1)
+
+    start = 0
+    while start < len(letters):
+        lines, end = 0, start
+        while end < len(letters):
+            lines, end = lines + 1, fill_line(end)
+        even = bisect_left(offsets, offsets[start] + (offsets[-1] - offsets[start]) / lines)
+        end = min(fill_line(start), max(start + 1, even))
+        yield list(chain.from_iterable(letters[start:end]))
+        start = end
 
 
 def _visible_width(piece: list[Run]) -> float:

@@ -1,5 +1,6 @@
 """Layout by content."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -51,6 +52,35 @@ def test_frames_inside_groups_are_in_the_coordinates_of_the_scene():
     sheet = boxes.lay_out(boxes.pad(boxes.card("outer", inner), 10, 20), 300)
     assert sheet.frames["a"][:2] == (MARGIN + 10 + 12 + 2, TOP + 20 + 8 + 3)
     assert sheet.bottom == sheet.frames["outer"].bottom
+
+
+def test_only_a_panel_that_hugs_is_narrower_than_the_available_width():
+    assert place(boxes.panel("p", block("a", 5), padding=(3, 0), hugs=True))["p"].right == 11
+    assert place(boxes.panel("p", block("a", 5), padding=(3, 0)))["p"].right == 100
+
+
+@pytest.mark.parametrize(("align", "share"), [("start", 0), ("middle", 0.5), ("end", 1)])
+def test_text_is_aligned_across_the_width_and_a_cell_within_its_row(align, share):
+    (mark,) = boxes.place(boxes.text("a", "i", align=align), 0, 0, 100).marks
+    assert mark.x == 100 * share
+    assert place(boxes.row((block("a", 5), 5), (block("b", 5, 30), None), align=align))["a"].top == 20 * share
+
+
+def test_untrusted_text_cannot_control_or_reorder_other_text():
+    (mark,) = boxes.place(boxes.text("a", "\u202e\u05d0"), 0, 0, 100).marks
+    assert mark.runs[0][0] == "\u2068\ufffd\u05d0\u2069"
+
+
+def test_an_element_beside_an_icon_gets_the_rest_of_the_width():
+    assert place(boxes.beside(block("icon", 10), block("a", None), gap=6))["a"] == (16, 0, 100, 10)
+
+
+def test_a_limit_never_widens():
+    assert [place(boxes.limit(block("a", None), width))["a"].right for width in (60, 160)] == [60, 100]
+
+
+def test_padding_around_nothing_takes_no_room():
+    assert place(boxes.stack(boxes.pad(boxes.text("none", ""), top=5), block("a", 5)))["a"].top == 0
 
 
 @seeded(60)

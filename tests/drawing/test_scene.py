@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.drawing import glyphs
-from natslab.drawing.attributes import stylesheet
+from natslab.drawing.attributes import resolve, stylesheet
 from natslab.drawing.header import header, lay_out_headline
 from natslab.drawing.legend import LEGEND_HEIGHT, legend_height, legend_marks
 from natslab.drawing.pen import label
@@ -233,6 +233,15 @@ def test_a_subject_wraps_after_a_dot_and_a_number_stays_whole() -> None:
     assert wrap("e\u0301" * 4, 30) == ["e\u0301" * 2] * 2
 
 
+@pytest.mark.parametrize("classes", ["t12 mono", "t14 w6"])
+def test_a_word_without_break_points_wraps_into_even_lines(classes: str) -> None:
+    word = "federationapiroomserver"
+    for width in range(50, int(text_width(word, classes))):
+        lines = [line[0][0] for line in wrap_runs([(word, classes)], width, 9)]
+        widths = [text_width(line, classes) for line in lines]
+        assert "".join(lines) == word and max(widths) <= width and min(widths) > 0.4 * max(widths)
+
+
 @pytest.mark.parametrize("theme", ["", "dark"])
 def test_attributes_alone_give_marks_their_colours_and_type(theme: str) -> None:
     scene = sample()
@@ -250,3 +259,19 @@ def test_attributes_alone_give_marks_their_colours_and_type(theme: str) -> None:
         "600",
     )
     assert marks["in"].get("text-anchor") == "middle"
+
+
+def resolve_light(tag: str, classes: str, inherited: tuple[tuple[str, str], ...] = ()) -> dict[str, str]:
+    return resolve(tag, classes, inherited, "")[0]
+
+
+def test_attributes_follow_the_cascade() -> None:
+    _, within_done = resolve("g", "done", (), "")
+    assert resolve_light("circle", "fill dead", within_done) == resolve_light("circle", "fill dead")
+    assert resolve_light("circle", "fill") == resolve_light("circle", "fill ink")  # the variable's fallback
+    assert resolve_light("text", "none")["fill"] == "none"  # a class beats a later rule for the tag
+
+
+def test_attributes_of_text_have_no_halo_and_only_the_generic_font() -> None:
+    attributes = resolve_light("tspan", "mono halo")
+    assert "stroke" not in attributes and attributes["font-family"] == "monospace"
