@@ -29,10 +29,10 @@ def group_by_family(names: Iterable[str], min_size: int = 2) -> dict[str, list[s
     return groups
 
 
-def widen_pattern(pattern: str, subject: str) -> str:
-    """Return the narrowest pattern that matches both a subject and all that `pattern` does."""
-    old, new = tokens(pattern), tokens(subject)
-    merged = [a if a == b else "*" for a, b in zip(old, new, strict=False)]
-    if len(old) != len(new) or old[-1] == ">":
+def widen_pattern(*subjects: str) -> str:
+    """Return the narrowest pattern that covers all of these subjects or patterns."""
+    split = [tokens(subject) for subject in subjects]
+    merged = [column[0] if len(set(column)) == 1 else "*" for column in zip(*split, strict=False)]
+    if any(len(each) != len(merged) or each[-1] == ">" for each in split):
         merged[-1] = ">"
     return ".".join(merged)

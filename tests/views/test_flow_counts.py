@@ -97,7 +97,7 @@ def test_stored_and_delivered_publish_is_listed_once_in_one_box():
     system.publish("S.eu", "w")
     system.create().publish("S.us", "w")
     assert_counts(system.events)
-    assert sorted(read(system, "sender/shop/").split()) == ["1", "1", "S.eu", "S.us", "shop"]
+    assert sorted(read(system, "sender/shop/").split()) == ["1", "1", "S.eu", "S.us", "msg", "msg", "shop"]
     assert sum(key.startswith("line/sender") and key.endswith("/way") for key in keyed(system.draw())) == 3
     assert sum(key.endswith("/box") for key in keyed(system.draw())) == 3
     assert mentions(keyed(system.draw())["sender/shop"].title, 2)
@@ -128,8 +128,11 @@ def test_full_buffer_holds_the_headline_and_its_drops_are_counted():
 
 def test_throttled_gets_are_a_lower_bound():
     system, data = System().create("KV_A"), {"client": "w", "stream": "KV_A", "revision": 1}
-    assert read(system.snap("kv read", data), "client/w/count") == "1"
-    assert read(system.snap("kv read", data | {"revision": 0, "last": True}), "client/w/count") == "1+"
+    assert read(system.snap("kv read", data), "client/w/count").split()[0] == "1"
+    assert (
+        read(system.snap("kv read", data | {"revision": 0, "last": True}), "client/w/count").split()[0]
+        == "1+"
+    )
     assert system.column(3)[:2] == ["1+", "1+"]
 
 
@@ -232,7 +235,7 @@ def test_lane_admits_that_a_matching_subscriber_got_nothing():
 
 def test_large_count_is_exact_in_a_narrow_box():
     system = System().add(Many(client="shop", way="pub", subject="a", count=1_732_000))
-    assert read(system, "sender/shop/count", width=NARROW) == format_int(1_732_000)
+    assert read(system, "sender/shop/count", width=NARROW).startswith(format_int(1_732_000))
 
 
 @pytest.mark.parametrize(("delivered", "kind"), [(1, "full"), (10, "backlog")])

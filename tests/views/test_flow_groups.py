@@ -1,11 +1,16 @@
 """The flow view of large systems: families, a token as a filter, rates, and the headline's message."""
 
+import functools
+
 import pytest
 
 from natslab.drawing.scene import MIN_WIDTH, WIDTH
 from natslab.tape.event import Drop, Many, Pub, Store
 from natslab.views import flow
-from natslab.views.flow.channels import MAX_SUBJECTS
+from natslab.views._families import widen_pattern
+from natslab.views.flow.channels import MAX_SUBJECTS, OTHERS
+from natslab.views.flow.clients import SLOW_HANDLER
+from natslab.views.flow.state import MAX_DISTINCT
 from tests.kit.wording import mentions
 from tests.views.flows import System, assert_apart, locate
 from tests.views.pictures import PANE_HEIGHT, PANE_WIDTH, keyed
@@ -134,9 +139,9 @@ def test_a_burst_that_may_hide_a_token_makes_the_total_a_lower_bound():
 def test_a_familys_pattern_covers_the_patterns_of_its_members():
     system = System().create()
     for n in range(9):
-        system.add(Pub(id=f"c/1/{n}", client=f"robot-{n}", subject="S.pose"))
-    system.add(Many(way="pub", client="robot-8", subject="S.>", count=5))
-    assert read(keyed(system.draw()), "senders/robot-*/line/0") != "S.*"
+        system.add(Pub(id=f"c/1/{n}", client=f"robot-{n}", subject="S.a.pose"))
+    system.add(Many(way="pub", client="robot-8", subject="S.a.>", count=5))
+    assert read(keyed(system.draw()), "senders/robot-*/line/0") == "S.a.>"
 
 
 def test_a_family_counts_a_message_once_that_is_both_stored_and_received():
@@ -182,6 +187,113 @@ def test_a_family_counts_the_killed_members_that_have_no_card():
     for n in range(5):
         system.kill(f"robot-{n}")
     marks = keyed(system.draw())
-    assert int(read(marks, "senders/robot-*/count/1")) == sum(
-        f"sender/robot-{n}" not in marks for n in range(5)
+    grouped = sum(f"sender/robot-{n}" not in marks for n in range(5))
+    assert mentions(read(marks, "senders/robot-*/line/1"), grouped)
+    assert "senders/robot-*/count/1" not in marks  # that column counts messages
+
+
+def test_a_token_marks_what_counts_other_subjects_too():
+    system = run_fleet("oslo").deliver("w", 2).deliver("v", 1, consumer="oslo-reader-0")
+    marks, unfiltered = keyed(system.draw()), keyed(run_fleet().deliver("w", 2).draw())
+    for key in ("stream/S", "consumer/S/c", "client/w"):
+        assert "oslo" in read(marks, f"{key}/scope") and f"{key}/scope" not in unfiltered
+    assert not {"consumer/S/oslo-reader-0/scope", "client/v/scope"} & marks.keys()
+
+
+def test_a_token_marks_the_row_in_which_its_subjects_are_mixed_with_others():
+    system = System("oslo")
+    for subject in ("a.lyon", *(f"t{i}.oslo" for i in range(MAX_SUBJECTS + 1))):
+        system.publish(subject)
+    assert [key for key in keyed(system.draw()) if key.endswith("/scope")] == [f"{OTHERS}/scope"]
+
+
+def test_a_streams_rate_and_chart_agree_under_a_token():
+    def draw(*of):
+        system = System(*of).create()
+        for n in range(400):
+            system.add(Pub(id=f"c/1/{n}", client=f"robot-{n % 20}", subject=f"S.{SITES[n % 2]}"), after=0.01)
+        return keyed(system.draw())
+
+    assert read(draw("oslo"), "stream/S/rate") == read(draw(), "stream/S/rate")
+
+
+def test_a_token_leaves_out_the_redeliveries_of_other_consumers():
+    system = run_fleet("oslo").deliver("w", 1, consumer="oslo-reader-0")
+    assert "client/w/count/1" not in keyed(system.deliver("w", 2, attempt=2, consumer="lyon-reader-0").draw())
+
+
+@pytest.mark.parametrize("names", [[f"w-{n}" for n in range(9)], list("abcdefghi")])
+def test_a_group_counts_what_its_members_libraries_have_dropped(names):
+    system = System()
+    for name in names:
+        system.connect(name, "jobs")
+    system.publish("jobs", *names)
+    system.add(*(Drop(client=name, why=SLOW_HANDLER, count=5) for name in names))
+    marks = keyed(system.draw())
+    assert sum(int(read(marks, key)) for key in marks if key.startswith("client") and "/count/1" in key) == 45
+    assert sum(int(row[4] or 0) for row in system.rows) == 45
+
+
+def test_a_familys_pattern_has_the_number_of_its_subjects():
+    assert read(keyed(run_fleet().draw()), "senders/robot-*/subjects/0").startswith("30 ")
+    assert read(keyed(run_fleet("oslo").draw()), "senders/robot-*/subjects/0").startswith("10 ")
+
+
+@pytest.mark.parametrize(("count", "shown"), [(20, "20 "), (MAX_DISTINCT + 1, f"{MAX_DISTINCT}+ ")])
+def test_merged_subjects_are_counted_once_each(count, shown):
+    system = System().create().connect("w", "a.>")
+    for n in [*range(count)] * 2:
+        system.publish(f"a.k{n}", "w")
+        system.add(Pub(id=f"c/2/{system.n}", client="gateway", subject=f"S.k{n}"))
+    marks = keyed(system.draw())
+    assert read(marks, "subject/a.*/line/0").startswith(shown)
+    assert read(marks, "sender/gateway/subjects/0").startswith(shown)
+    assert "client/w/subjects/0" not in marks  # its pattern is a real subscription
+
+
+def test_a_burst_under_a_pattern_makes_the_number_of_subjects_a_lower_bound():
+    system = run_fleet().add(Many(way="pub", client="robot-0", subject="S.*.*", count=500))
+    assert read(keyed(system.draw()), "senders/robot-*/subjects/0").startswith("30+ ")
+
+
+def test_a_family_that_writes_unlike_keys_names_their_bucket():
+    system = System().snap("stream", {"name": "KV_A", "config": {"subjects": ["$KV.A.>"]}})
+    for n in range(9):
+        system.add(Pub(id=f"c/1/{n}", client=f"robot-{n}", subject=f"$KV.A.k{n}"))
+    assert "*" not in read(keyed(system.draw()), "senders/robot-*/line/0")
+
+
+@pytest.mark.parametrize("patterns", [("a.b", "a.>"), ("a.>", "a.b"), ("a.b.c", "a.b", "a.*")])
+def test_a_widened_pattern_covers_patterns_in_any_order(patterns):
+    assert functools.reduce(widen_pattern, patterns) == "a.>"
+
+
+@pytest.mark.parametrize("width", [MIN_WIDTH, PANE_WIDTH, WIDTH])
+@pytest.mark.parametrize("subject", ["S.new", "S.a-subject-that-leaves-no-room-for-a-unit"])
+def test_counts_have_a_unit_beside_or_above_them(width, subject):
+    system = System().create().add(Pub(id="c/1/1", client="shop", subject=subject)).store().deliver("w", 1)
+    assert_apart(scene := system.draw(width=width))
+    marks = keyed(scene)
+    for card in ("sender/shop", "client/w"):
+        assert (f"{card}/unit" in marks) != (len(marks[f"{card}/count/0"].runs) == 2)
+
+
+def test_a_lone_count_with_its_unit_goes_below_a_long_subject():
+    system = (
+        System()
+        .create()
+        .add(Pub(id="c/1/1", client="federationapiroomserver", subject="S." + "ab." * 15 + "c"))
     )
+    marks, card = keyed(system.draw()), "sender/federationapiroomserver"
+    assert marks[f"{card}/count/0"].y > marks[f"{card}/line/0/2"].y and f"{card}/unit" not in marks
+
+
+@pytest.mark.parametrize("width", [PANE_WIDTH, 600, WIDTH])
+def test_a_card_is_as_wide_as_a_name_without_break_points(width):
+    system, name = (
+        System().create().add_consumer("d").store(by="federationapiroomserver"),
+        "syncapiroomserver",
+    )
+    system.deliver(name, 1).work(name, "ready").deliver("other", 1, consumer="d")
+    assert_apart(scene := system.draw(width=width))
+    assert not [key for key in keyed(scene) if key.endswith("/name/2")]

@@ -8,7 +8,7 @@ from itertools import pairwise
 from natslab._util.text import format_int, format_interval, pluralize
 from natslab.drawing import boxes
 from natslab.drawing.boxes import Element, Frame
-from natslab.drawing.pen import Pen, label, path, rect
+from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name
@@ -16,7 +16,7 @@ from natslab.tape.ledger.records import Consumer
 from natslab.views import _parts as parts
 from natslab.views._consumer_rows import COLOURS, count_progress, is_excluded, list_exceptions
 from natslab.views._dots import draw_timer
-from natslab.views.flow.canvas import Canvas, at_least, behind, delay, headed, list_remarks
+from natslab.views.flow.canvas import Canvas, at_least, delay, draw_scope, headed, list_remarks, locate
 from natslab.views.flow.consumers import choose_sequences, find_drawn_status, list_settings
 from natslab.views.flow.details import list_consumers
 from natslab.views.flow.dots import STREAM_LEG_TIME, draw_dot, format_more, name_message
@@ -40,20 +40,15 @@ def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> s
 
 def draw_section(key: str, *elements: Element | None, **fields: object) -> Element:
     """Return elements as a padded group with these fields, whose whole area takes clicks."""
-
-    def draw_area(at: Frame) -> list[Mark]:
-        size = at.right - at.left, at.bottom - at.top
-        return [rect(f"{key}/area", at.left, at.top, *size, "fill ground", opacity=0)]
-
-    return boxes.group(
-        key, behind(boxes.pad(boxes.stack(*elements, gap=0), PADDING, 5, PADDING, 5), draw_area), **fields
-    )
+    content = boxes.stack(*elements, gap=0)
+    area = boxes.panel(f"{key}/area", content, "fill ground", padding=(PADDING, 5), radius=0, opacity=0)
+    return boxes.group(key, area, **fields)
 
 
 def draw_rate(row: Row) -> Element:
     """Return a busy channel's messages a second, as a number and as a chart of the last minute."""
     points = [(float(second), float(count)) for second, count in row.channel.history.items()][:-1]
-    text = boxes.text(f"{row.key}/rate", f"{format_int(round(row.rate))} a second", "t12 num", "end")
+    text = boxes.text(f"{row.key}/rate", f"{format_int(round(row.rate))} msgs/s", "t12 num", "end")
     chart = parts.sparkline(f"{row.key}/chart", points, "stored", _HEIGHT - 10)
     return at_least(boxes.pad(boxes.row((chart, None), (text, 100), align="end"), top=5), _HEIGHT)
 
@@ -85,14 +80,13 @@ class Belt:
 
     def draw_stream(self) -> Element:
         """Return the stream's dots, with the oldest on the left."""
+        key, port = self.row.key, f"port/{self.row.key}"
         if self.row.rate:
-            return behind(draw_rate(self.row), lambda _: [], f"port/{self.row.key}")
+            return locate(port, draw_rate(self.row))
         if not (self.stream.messages or self.sequences):
-            text = boxes.text(
-                f"removed/{self.row.key}", describe_removals(self.stream) or "empty", "t12 ink3"
-            )
-            return behind(at_least(boxes.pad(text, top=9), _HEIGHT), lambda _: [], f"port/{self.row.key}")
-        return self.canvas.reserve(_HEIGHT, self._draw_stored, f"port/{self.row.key}")
+            text = boxes.text(f"removed/{key}", describe_removals(self.stream) or "empty", "t12 ink3")
+            return locate(port, at_least(boxes.pad(text, top=9), _HEIGHT))
+        return self.canvas.reserve(_HEIGHT, self._draw_stored, port)
 
     def _draw_stored(self, at: Frame) -> Iterator[Mark]:
         row, stream, channel = self.row, self.stream, self.row.channel
@@ -108,15 +102,9 @@ class Belt:
         for i, seq in enumerate(self.sequences):
             number, is_held = channel.find_number(seq), stream.surely_holds(seq)
             fate = f"is stored at sequence {format_int(seq)}" if is_held else "was removed"
-            title, colour = (
-                f"{name_message(self.canvas.plan.options, number)} {fate}.",
-                "stored" if is_held else "ghost",
-            )
-            key, message, after = (
-                f"msg/{stream.name}/{seq}",
-                f"{stream.name} {seq}",
-                channel.arrivals.get(seq, ""),
-            )
+            title = f"{name_message(self.canvas.plan.options, number)} {fate}."
+            key, colour = f"msg/{stream.name}/{seq}", "stored" if is_held else "ghost"
+            message, after = f"{stream.name} {seq}", channel.arrivals.get(seq, "")
             yield draw_dot(key, self._locate(at, i), str(number or ""), colour, title, message, after)
         yield from self._draw_gaps(row.key, at)
 
@@ -134,24 +122,17 @@ class Belt:
         state, options, key = self.state, self.canvas.plan.options, entry.key
         if not entry.consumers:
             heading = parts.title(key, entry.label, "consumer" * (len(entry.names) == 1))
-            return draw_section(
-                key,
-                heading,
-                *list_remarks(key, ["deleted"]),
-                title=f"Consumer {short_name(entry.label)}: deleted.",
-            )
-        counts = count_progress(state, entry.consumers)
+            title = f"Consumer {short_name(entry.label)}: deleted."
+            return draw_section(key, heading, *list_remarks(key, ["deleted"]), title=title)
+        counts, scope = count_progress(state, entry.consumers), draw_scope(key, entry.scope)
         progress = ", ".join(f"{count} {words}" for words, count in counts.items())
         if entry.names[1:]:
             size = pluralize(len(entry.names), "consumer") if "*" in entry.label else ""
             is_open = state.selection == key or entry.label in state.of
-            members = (
-                boxes.pad(list_consumers(self.canvas, entry, f"{key}/member"), top=4) if is_open else None
-            )
-            elements = parts.title(key, entry.label, remark=size), self._draw_counts(entry, counts), members
-            return draw_section(
-                key, *elements, title=f"{short_name(entry.label)}: {progress}.", state=counts, classes="card"
-            )
+            members = boxes.pad(list_consumers(state, entry, f"{key}/member"), top=4) if is_open else None
+            elements = parts.title(key, entry.label, remark=size), scope, self._draw_counts(entry, counts)
+            title = f"{short_name(entry.label)}: {progress}."
+            return draw_section(key, *elements, members, title=title, state=counts, classes="card")
         (consumer,) = entry.consumers
         has_wait = options.shows_ack_wait and consumer.ack != "none" and consumer.reported_at >= 0
         aside = boxes.text(
@@ -161,6 +142,7 @@ class Belt:
             key,
             headed(parts.title(key, entry.label, "consumer"), aside),
             *list_remarks(key, list_settings(consumer)),
+            scope,
             self._draw_states(entry) if entry.has_dots else None,
             self._draw_counts(entry, counts),
             title=f"Consumer {short_name(entry.label)}: {progress}.",
@@ -173,7 +155,7 @@ class Belt:
         if self.row.rate:
             points = self.row.channel.backlogs.get(entry.label, [])
             chart = boxes.pad(parts.sparkline(f"{entry.key}/chart", points, "flight", _HEIGHT - 10), top=5)
-            return behind(at_least(chart, _HEIGHT), lambda _: [], f"port/{entry.key}")
+            return locate(f"port/{entry.key}", at_least(chart, _HEIGHT))
 
         def draw(at: Frame) -> Iterator[Mark]:
             for i, seq in enumerate(self.sequences):
@@ -181,11 +163,8 @@ class Belt:
             yield from self._draw_gaps(entry.key, at)
 
         # A live row keeps the room for dots while its stream is empty, so that it does not jump.
-        return (
-            self.canvas.reserve(_HEIGHT, draw, f"port/{entry.key}")
-            if self.sequences or self.state.mode == "live"
-            else None
-        )
+        has_room = self.sequences or self.state.mode == "live"
+        return self.canvas.reserve(_HEIGHT, draw, f"port/{entry.key}") if has_room else None
 
     def _draw_counts(self, entry: ConsumerRow, counts: dict[str, str]) -> Element:
         """Return a consumer's counts, which also explain the colours of its dots."""
@@ -202,9 +181,8 @@ class Belt:
             entries = [("retry" if colour == "flight" else colour, text) for colour, text in entries]
         is_steady = self.canvas.plan.options.has_controls and entry.has_dots
         if is_steady or drawn & {"acked", "done", "delivered"}:
-            entries.insert(
-                0, ("done", "delivered" if not has_acks else "done" if "done" in drawn else "acked")
-            )
+            words = "delivered" if not has_acks else "done" if "done" in drawn else "acked"
+            entries.insert(0, ("done", words))
         tally = parts.tally(f"{entry.key}/key", entries + list_exceptions(statuses, state.now))
         tally = delay(tally, find_latest_trip(state, self.row, entry.names))
         # A running shop has room for the rarer entries, so that nothing moves when one appears.
@@ -222,11 +200,8 @@ class Belt:
             title = f"natslab does not know whether {message} is for this consumer."
             return label(f"{key}/unknown", x, y + 4, "?", "t12 ink3 middle", title=title)
         cell, colour, title = consumer.cells.get(seq), status.colour, status.describe(message, consumer)
-        ack = (
-            f"ack/{consumer.key}/{seq}/{cell.acked_attempt}"
-            if cell and cell.acked_attempt and not status.span
-            else ""
-        )
+        attempt = cell.acked_attempt if cell and not status.span else 0
+        ack = f"ack/{consumer.key}/{seq}/{attempt}" if attempt else ""
         if ack in state.trips and state.mode == "live" and state.now - state.trips[ack].t < STREAM_LEG_TIME:
             colour, ack = "flight", ""  # its ack is still seen travelling
         sign, arrival = str(number or ""), channel.arrivals.get(seq, "")

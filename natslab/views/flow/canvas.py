@@ -77,12 +77,17 @@ def behind(element: Element, draw: Callable[[Frame], Iterable[Mark]], key: str =
     return measure
 
 
+def locate(key: str, element: Element) -> Element:
+    """Return the element at the full width, with its frame recorded under `key`."""
+    return behind(element, lambda _: [], key)
+
+
 def headed(name: Element, aside: Element) -> Element:
     """Return a name with `aside` on its right, or below it if the name would otherwise wrap."""
 
     def measure(available: float) -> Block:
         left, right = name(available), aside(available)
-        if left.width + 6 + right.width > available:
+        if not right.height or left.width + 6 + right.width > available:
             return boxes.stack(lambda _: left, lambda _: right, gap=0)(available)
         return boxes.spread(lambda _: left, lambda _: right, 6)(available)
 
@@ -109,6 +114,11 @@ def draw_frame(key: str, at: Frame, colour: str, is_dashed: bool = False) -> lis
         rect(f"{key}/base", *place, f"fill {colour}", 10, opacity=0.08),
         rect(f"{key}/box", *place, f"edge {colour}{' dash' * is_dashed}", 10, opacity=opacity),
     ]
+
+
+def draw_scope(key: str, remark: str) -> Element:
+    """Return the remark that a part's counts include more than the view's filter selects."""
+    return boxes.text(f"{key}/scope", remark, "t12 w6 ink2")
 
 
 def list_remarks(key: str, lines: Iterable[str]) -> list[Element]:

@@ -13,7 +13,7 @@ from natslab.drawing.shapes import cross, px
 from natslab.drawing.text import short_name, text_width
 from natslab.tape.work import MAX_HELD
 from natslab.views import _parts as parts
-from natslab.views.flow.canvas import Canvas, behind, delay, draw_frame, headed
+from natslab.views.flow.canvas import Canvas, behind, delay, draw_frame, draw_scope, headed, locate
 from natslab.views.flow.clients import find_queue
 from natslab.views.flow.details import list_members
 from natslab.views.flow.dots import (
@@ -26,7 +26,7 @@ from natslab.views.flow.dots import (
 )
 from natslab.views.flow.labels import TextLine, format_total
 from natslab.views.flow.model import LONG_NAME, Part, Row
-from natslab.views.flow.state import DEAD, Client, Item, Options, State
+from natslab.views.flow.state import DEAD, DEFAULTS, Client, Item, Options, State
 
 PADDING = 12, 6
 _SEAT = 2 * parts.DOT_RADIUS
@@ -46,9 +46,10 @@ _OUTCOMES = {
 def draw_card(canvas: Canvas, part: Part, ends: Sequence[str] = (), suffix: str = "") -> Element:
     """Return a client's or a group's card. With `ends`, it lists only the messages that have passed these."""
     state, options, client, key = canvas.state, canvas.plan.options, part.clients[0], part.key + suffix
-    lines = _choose_lines(canvas, part, ends or list(part.ends))
+    ends = ends or list(part.ends)
     after = "" if part.is_sender or part.is_group else client.arrival
-    body = [_draw_line(key, i, line, after) for i, line in enumerate(lines)]
+    scopes = (entry.scope for row in canvas.plan.rows for entry in row.consumers if entry.key in ends)
+    body = [draw_scope(key, max(scopes, default=""))]
     if part.has_seat:
         head = _draw_seat(canvas, part)
     else:
@@ -64,7 +65,8 @@ def draw_card(canvas: Canvas, part: Part, ends: Sequence[str] = (), suffix: str 
     elif part.is_sender and client.retrying and not (part.is_group or suffix):
         body.append(canvas.reserve(_SEAT + 4, lambda at: _draw_retries(options, part, at)))
     colour = "dead" if part.status in DEAD else "ink3" if part.status else "ink2"
-    content = boxes.stack(head, *body, None if suffix else _reserve_controls(canvas, part), gap=0)
+    counts = _draw_counts(canvas, key, head, _choose_lines(canvas, part, ends), after)
+    content = boxes.stack(counts, *body, None if suffix else _reserve_controls(canvas, part), gap=0)
     face = behind(
         boxes.pad(content, *PADDING, *PADDING),
         lambda at: draw_frame(key, at, colour, part.status not in ("", "exited")),
@@ -83,7 +85,7 @@ def draw_dropped(canvas: Canvas, row: Row) -> Element:
     total = format_total(canvas.state, channel.dropped, channel.is_sampled or channel.is_partial)
     title = f"{name_message(options, message.number)} on {short_name(message.subject)} reached nobody."
     sign = (
-        format_sign(message.number) if options.height and message.number else "×"
+        format_sign(message.number * bool(options.height)) or "×"
     )  # beside a count, a number looks like one
     after = f"drop/{message.id}"
 
@@ -92,7 +94,7 @@ def draw_dropped(canvas: Canvas, row: Row) -> Element:
 
     seat = canvas.reserve(_SEAT, draw, f"seat/nobody/{row.key}")
     content = boxes.row((seat, _SEAT), (delay(boxes.text(key, f"{total} to nobody", "t12"), after), None))
-    return behind(boxes.pad(content, PADDING[0], 2, 6, 2), lambda _: [], f"nobody/{row.key}")
+    return locate(f"nobody/{row.key}", boxes.pad(content, PADDING[0], 2, 6, 2))
 
 
 def _choose_lines(canvas: Canvas, part: Part, ends: Sequence[str]) -> list[TextLine]:
@@ -101,35 +103,62 @@ def _choose_lines(canvas: Canvas, part: Part, ends: Sequence[str]) -> list[TextL
     names = {text for row in rows for text in (row.channel.label, *row.remarks)}
     names |= {f"via {entry.label}" for row in rows for entry in row.consumers if not ends[1:]}
     lines = [line for end, line in part.lines if not end or end in ends]
-    repeats = [line for line in lines if line[0] in names and line[2]]
-    is_brief = len(ends) > 1 and all(len(text) <= LONG_NAME for text, _, _ in repeats)
-    if (
-        not repeats
-        or is_brief
-        or any(end in ends and line[1] == "mono" and line not in repeats for end, line in part.lines)
-    ):
+    repeats = [line for line in lines if line.text in names and line.count]
+    is_brief = len(ends) > 1 and all(len(line.text) <= LONG_NAME for line in repeats)
+    has_others = any(end in ends and line.font == "mono" and line not in repeats for end, line in part.lines)
+    if not repeats or is_brief or has_others:
         return lines
-    total = sum(int("".join(filter(str.isdigit, count))) for _, _, count in repeats)
-    count = format_total(canvas.state, total, any(count.endswith("+") for _, _, count in repeats))
-    return [
-        ("sent" if part.is_sender else "received", "", count),
-        *(each for each in lines if each not in repeats),
+    total = sum(int("".join(filter(str.isdigit, line.count))) for line in repeats)
+    count = format_total(canvas.state, total, any(line.count.endswith("+") for line in repeats))
+    rest = (line for line in lines if line not in repeats)
+    return [TextLine("sent" if part.is_sender else "received", "", count), *rest]
+
+
+def _draw_counts(canvas: Canvas, key: str, head: Element, lines: list[TextLine], after: str) -> Element:
+    """Return a card's head and its lines. Their unit follows each count, or else heads the column.
+
+    If that heading would take a line, a lone count takes it instead, below its subject.
+    """
+    noun = canvas.plan.options.noun
+    unit = "msg" if noun == DEFAULTS.noun else noun
+    digits = 3 * (canvas.state.mode == "live")  # so that the unit keeps its place while a count grows
+    widths = [
+        text_width(f"{each.text} {each.count.zfill(digits)} {unit}s", "t12") + 2
+        for each in lines
+        if each.count
     ]
 
+    def measure(available: float) -> Block:
+        block, is_beside = head(available), max(widths, default=0) <= available
+        is_level = block.width + 6 + text_width(f"{unit}s", "t12") <= available
+        is_below = not (is_beside or is_level or widths[1:])
+        has_heading = not (is_beside or is_below)
+        label = boxes.text(f"{key}/unit", f"{unit}s" * has_heading, parts.COUNT, "end")
+        top = boxes.stack(lambda _: block, label, gap=-18 * is_level)
+        own = "" if has_heading else unit
+        body = (_draw_line(key, i, line, own, after, is_below) for i, line in enumerate(lines))
+        return boxes.stack(top, *body, gap=0)(available)
 
-def _draw_line(key: str, index: int, line: TextLine, after: str) -> Element:
-    """Return a subject or a few words, with their count on the right."""
-    text, font, count = line
-    number = delay(boxes.text(f"{key}/count/{index}", count, "t12 num", "end"), after)
-    taken = text_width(count, "t12") + 0.1
+    return measure
+
+
+def _draw_line(key: str, index: int, line: TextLine, unit: str, after: str, is_below: bool) -> Element:
+    """Return a subject or a few words, with their count and its `unit` on the right, or below them."""
+    suffix = f" {unit}{'s' * (line.count != '1')}" if unit and line.count else ""
+    number = boxes.text(f"{key}/count/{index}", [(line.count, "t12 num"), (suffix, "t12 ink3")], align="end")
+    taken = 0 if is_below else text_width(line.count + suffix, "t12") + 0.1
+    subjects = boxes.text(f"{key}/subjects/{index}", line.subjects, "t12 ink3")
 
     def measure(available: float) -> Block:
         # A subject stays on one line if that takes only the narrower font.
-        is_tight = text_width(text, "t12") <= available - taken - 5 < text_width(text, "t12 mono")
-        words = boxes.text(
-            f"{key}/line/{index}", text, f"t12 ink2 {'' if is_tight and font == 'mono' else font}".strip()
-        )
-        return boxes.row((words, None), (number, taken), gap=5, align="start")(available)
+        is_tight = text_width(line.text, "t12") <= available - taken - 5 < text_width(line.text, "t12 mono")
+        font = "" if is_tight and line.font == "mono" else line.font
+        text = "" if is_below and line.text in ("sent", "received") else line.text  # the arrow shows that
+        words = boxes.text(f"{key}/line/{index}", text, f"t12 ink2 {font}".strip())
+        words = boxes.wrap(words, subjects, gap=8, line_gap=0) if line.subjects else words
+        if is_below:
+            return boxes.stack(words, delay(number, after), gap=0)(available)
+        return boxes.row((words, None), (delay(number, after), taken), gap=5, align="start")(available)
 
     return measure
 
@@ -179,11 +208,8 @@ def _draw_seat(canvas: Canvas, part: Part) -> Element:
     has_buffer &= not options.is_live_system or bool(client.patterns)
     trip = item.trip if item and not part.status else ""
     name = boxes.text(f"{key}/name", _NAMES.get(part.name, part.name), parts.NAME)
-    totals = (
-        _draw_totals(state, part, trip)
-        if options.client_slot[0] and not (is_worker or part.is_group)
-        else None
-    )
+    has_totals = options.client_slot[0] and not (is_worker or part.is_group)
+    totals = _draw_totals(state, part, trip) if has_totals else None
 
     def measure(available: float) -> Block:
         room = available - _SEAT - 8 - max(_NAME_WIDTH, text_width(part.name, parts.NAME))
@@ -208,9 +234,8 @@ def _draw_seat(canvas: Canvas, part: Part) -> Element:
             if item:
                 # Short work may be over before its dot arrives, so that dot stays until the next one comes.
                 is_brief = not buffer and (part.is_group or item.seconds < 3 * STREAM_LEG_TIME)
-                pen.add(
-                    _draw_item(state, options, f"{pen.key}/{'latest' if is_brief else item.serial}", item, x)
-                )
+                item_key = f"{pen.key}/{'latest' if is_brief else item.serial}"
+                pen.add(_draw_item(state, options, item_key, item, x))
             if buffer:
                 _draw_buffer(pen, state, options, client, x)
             # Every core message takes two legs, so the work is shown that much later, and for its full time.
@@ -222,9 +247,8 @@ def _draw_seat(canvas: Canvas, part: Part) -> Element:
         ring = boxes.pad(boxes.figure(34, draw_ring, width=_SEAT, key=f"seat/{key}"), buffer)
         cells = [(ring, buffer + _SEAT), (texts, None), *[(totals, min(120, available / 2.5))] * bool(totals)]
         block = boxes.row(*cells, align="start")(available)
-        return boxes.stack(lambda _: block, canvas.reserve(block.height, draw_contents), gap=-block.height)(
-            available
-        )
+        contents = canvas.reserve(block.height, draw_contents)
+        return boxes.stack(lambda _: block, contents, gap=-block.height)(available)
 
     return measure
 
@@ -232,10 +256,9 @@ def _draw_seat(canvas: Canvas, part: Part) -> Element:
 def _draw_totals(state: State, part: Part, trip: str) -> Element:
     """Return how many messages a subscriber has received, and missed while it was away."""
     client = part.clients[0]
-    totals = [
-        ("received", client.received, trip),
-        *[("missed", client.missed, client.miss)] * bool(client.missed),
-    ]
+    totals = [("received", client.received, trip)] + [("missed", client.missed, client.miss)] * bool(
+        client.missed
+    )
     texts = (
         delay(boxes.text(f"{part.key}/{word}", f"{word}: {format_total(state, n)}", "t12 ink2", "end"), after)
         for word, n, after in totals

@@ -5,6 +5,7 @@ from __future__ import annotations
 from natslab._util.subjects import covers, overlaps
 from natslab.tape.observations.context import remember
 from natslab.views._accounts import client_account, reaches, stream_account
+from natslab.views._families import widen_pattern
 from natslab.views.flow.state import Channel, Edge, State
 from natslab.views.routing.state import GENERATED_INBOX
 
@@ -26,15 +27,6 @@ def is_plumbing(state: State, subject: str) -> bool:
     return (is_internal and not subject.startswith("$JS.EVENT.")) or is_inbox(state, subject)
 
 
-def generalize(subjects: list[str]) -> str:
-    """Return a narrow pattern that covers all these subjects or patterns."""
-    split = [subject.split(".") for subject in subjects]
-    tokens = [column[0] if len(set(column)) == 1 else "*" for column in zip(*split, strict=False)]
-    if any(len(each) != len(tokens) or each[-1] == ">" for each in split):
-        tokens[-1] = ">"
-    return ".".join(tokens)
-
-
 def has_wildcard(pattern: str) -> bool:
     """Return whether a pattern stands for several subjects."""
     return bool({"*", ">"} & {*pattern.split(".")})
@@ -52,17 +44,17 @@ def unquote_wildcards(pattern: str) -> str:
     return ".".join(token[1] if token in ("'*'", "'>'") else token for token in pattern.split("."))
 
 
-def _list_filters(state: State, subject: str) -> list[str]:
+def list_tokens(state: State, subject: str) -> list[str]:
     """Return the view's filters that are tokens of a subject. Merging must not lose them."""
     return [token for token in subject.split(".") if token in state.of] if state.of else []
 
 
 def absorbs(state: State, pattern: str, subject: str) -> bool:
     """Return whether a subject's messages can be counted under a pattern."""
-    return covers(pattern, subject) and _list_filters(state, pattern) == _list_filters(state, subject)
+    return covers(pattern, subject) and list_tokens(state, pattern) == list_tokens(state, subject)
 
 
-def find_family(state: State, subjects: list[str]) -> list[str]:
+def find_largest_family(state: State, subjects: list[str]) -> list[str]:
     """Return the largest group of subjects with the same first token, and the same filters in each place."""
     families: dict[object, list[str]] = {}
     for subject in subjects:
@@ -120,8 +112,8 @@ def _add_subject(state: State, account: str, subject: str) -> str:
     subjects = {k: c for k, c in state.channels.items() if c.kind == "subject" and k != OTHERS}
     own = {c.name: k for k, c in subjects.items() if c.account == account}
     if len(subjects) >= MAX_SUBJECTS:
-        family = find_family(state, [*own, subject])
-        if len(family) > 2 and (pattern := generalize(family)) != ">":
+        family = find_largest_family(state, [*own, subject])
+        if len(family) > 2 and (pattern := widen_pattern(*family)) != ">":
             old, name = [own[each] for each in family if each in own], _name_subject(state, account, pattern)
             merged = merge_channels(_make_subject(state, account, pattern), [subjects[k] for k in old])
             state.channels = dict((name, merged) if k in old else (k, c) for k, c in state.channels.items())
@@ -129,7 +121,7 @@ def _add_subject(state: State, account: str, subject: str) -> str:
         others = state.channels.setdefault(OTHERS, Channel("subject", ">"))
         if subject in state.retired:  # or else more busy subjects than rows would replace each other forever
             return OTHERS
-        ranks = {k: (c.has_match or bool(_list_filters(state, c.name)), c.era) for k, c in subjects.items()}
+        ranks = {k: (c.has_match or bool(list_tokens(state, c.name)), c.era) for k, c in subjects.items()}
         oldest = state.channels.pop(min(ranks, key=ranks.__getitem__))
         remember(state.retired, oldest.name, True, MAX_CHANNELS)
         merge_channels(others, [oldest])

@@ -74,23 +74,12 @@ def _draw_link(state: State, frames: dict[str, Frame], group: raft.Group | None,
     is_cut, text = status in ("cut", "held"), "" if status == "open" else status
     colour = "dead" if is_cut else "line"
     election = group.elections[-1] if group and group.elections else None
-    if (
-        election
-        and election.before
-        and state.now - election.t < _VOTE_TIME
-        and is_open
-        and election.candidate in (a, b)
-    ):
+    is_recent = election and election.before and state.now - election.t < _VOTE_TIME
+    if election and is_recent and is_open and election.candidate in (a, b):
         answer = election.answers.get(b if election.candidate == a else a)
         if answer and answer.requested_at >= 0:
-            colour, text = (
-                "retry",
-                {
-                    None: "vote for me?",
-                    True: f"voted for {election.candidate}" if len(election.candidate) < 9 else "voted",
-                    False: "vote refused",
-                }[answer.ok],
-            )
+            vote = f"voted for {election.candidate}" if len(election.candidate) < 9 else "voted"
+            colour, text = "retry", {None: "vote for me?", True: vote, False: "vote refused"}[answer.ok]
     pen.path("line", points_path(points), f"edge {colour}", 2, dash="" if is_open else "3 4")
     x, y = points[1][0], frames[f"srv/{a}"].bottom + _LINK_LENGTH / 2
     if is_cut:
@@ -165,11 +154,8 @@ def _draw_replica(canvas: Canvas, group: raft.Group, name: str, at: Frame) -> It
     is_late = any(entry.late and entry.done < 0 for entry in group.entries.values())
     uncommitted = count_uncommitted(group, name) if is_late else 0
     # Several entries may be attempts to send the same message of the application.
-    text = (
-        f"{pluralize(uncommitted, 'try', 'tries')} pending"
-        if channel.numbers
-        else f"{uncommitted} uncommitted"
-    )
+    tries = f"{pluralize(uncommitted, 'try', 'tries')} pending"
+    text = tries if channel.numbers else f"{uncommitted} uncommitted"
     pill = text_width(text, "t12") + 16 if uncommitted else 0
     stored, x = find_stored(replace(state.raft, now=state.now), group, name), at.left
     sequences: list[int] = []
@@ -187,18 +173,8 @@ def _draw_replica(canvas: Canvas, group: raft.Group, name: str, at: Frame) -> It
         place, arrival = (x + width / 2, at.y), channel.arrivals.get(seq, "")
         dot = draw_dot(key, place, str(number or ""), "stored", title, f"{group.stream} {seq}", arrival)
         if seq in channel.copies:
-            dot.marks.append(
-                rect(
-                    f"{key}/copy",
-                    -width / 2,
-                    -parts.DOT_RADIUS,
-                    width,
-                    2 * parts.DOT_RADIUS,
-                    "edge retry",
-                    parts.DOT_RADIUS,
-                    width=3,
-                )
-            )
+            r = parts.DOT_RADIUS
+            dot.marks.append(rect(f"{key}/copy", -width / 2, -r, width, 2 * r, "edge retry", r, width=3))
             dot.title += " It is a duplicate."
         dot.opacity, x = 1 if raft.is_up(state.raft, name) else 0.5, x + width + 3
         yield dot
@@ -215,12 +191,8 @@ def draw_raft_flights(state: State, plan: Plan, frames: dict[str, Frame]) -> Ite
     sends = [(trip.t, key) for key, trip in state.trips.items() if trip.kind == "send"]
     for m in group.recent_messages if group else ():
         is_vote = m.what in ("vote", "voted")
-        if (
-            (is_vote or m.entries)
-            and m.arrives_at >= 0
-            and state.now - m.t < RECENTLY
-            and {m.a, m.b} <= state.servers.keys()
-        ):
+        is_under_way = m.arrives_at >= 0 and state.now - m.t < RECENTLY
+        if (is_vote or m.entries) and is_under_way and {m.a, m.b} <= state.servers.keys():
             points = _route_link(frames, m.a, m.b)
             cause = "" if is_vote else next((key for t, key in reversed(sends) if t <= m.t), "")
             colour = {"vote": "retry", "voted": "done" if m.ok else "dead"}.get(m.what, "flight")

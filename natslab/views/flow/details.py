@@ -13,6 +13,7 @@ from natslab.views._consumer_rows import count_progress
 from natslab.views.flow.canvas import Canvas
 from natslab.views.flow.labels import format_total
 from natslab.views.flow.model import ConsumerRow, Part
+from natslab.views.flow.state import Client, State
 
 _MAX_LISTED = 12
 LEGEND = [
@@ -45,43 +46,36 @@ def list_members(canvas: Canvas, part: Part, key: str) -> Element:
         total = sum(rows[end].count_by_end(name, part.is_sender).get(end, 0) for end in part.ends)
         return total - sum(rows[end].count_shared(name, part) for end in part.ends)
 
+    def describe(client: Client) -> str:
+        drops = f"{format_int(client.discarded)} dropped" * bool(client.discarded and not part.is_sender)
+        remarks = ", ".join(filter(None, [client.status, drops]))
+        return f"{client.name} ({remarks})" if remarks else client.name
+
     ranked = sorted(((count(client.name), client) for client in part.clients), key=lambda each: each[0])
-    entries = [
-        (
-            client.name + f" ({client.status})" * bool(client.status),
-            format_total(canvas.state, n, part.is_partial),
-        )
-        for n, client in ranked[:_MAX_LISTED]
-    ]
+    entries = [(describe(c), format_total(canvas.state, n, part.is_partial)) for n, c in ranked[:_MAX_LISTED]]
     return _list_values(key, entries, len(ranked))
 
 
-def list_consumers(canvas: Canvas, entry: ConsumerRow, key: str) -> Element:
+def list_consumers(state: State, entry: ConsumerRow, key: str) -> Element:
     """Return the consumers of a shared row with their progress. Those furthest behind come first."""
-    state = canvas.state
     ranked = sorted(entry.consumers, key=lambda each: -state.ledger.count_undelivered(each))
-    entries = [
-        (
-            each.name,
-            ", ".join(f"{n} {words}" for words, n in count_progress(state, [each]).items() if n != "0"),
-        )
-        for each in ranked[:_MAX_LISTED]
-    ]
-    return _list_values(key, [(name, text or "up to date") for name, text in entries], len(ranked))
+    entries = []
+    for each in ranked[:_MAX_LISTED]:
+        counts = (f"{n} {words}" for words, n in count_progress(state, [each]).items() if n != "0")
+        entries.append((each.name, ", ".join(counts) or "up to date"))
+    return _list_values(key, entries, len(ranked))
 
 
 def draw_sections(canvas: Canvas) -> list[Element]:
     """Return a section for each group of clients or consumers, and one for the channels without a row."""
     plan, sections = canvas.plan, []
     for part in (each for each in (*plan.senders, *plan.receivers) if each.is_group):
-        key, remark = (
-            f"detail/{part.key}",
-            f"messages {'sent' if part.is_sender else 'received'}, fewest first",
-        )
+        key, verb = f"detail/{part.key}", "sent" if part.is_sender else "received"
+        remark = f"messages {verb}, fewest first"
         sections.append(parts.section(key, part.name, list_members(canvas, part, key), remark=remark))
     for entry in (each for row in plan.rows for each in row.consumers if each.consumers[1:]):
         key = f"detail/{entry.key}"
-        members = list_consumers(canvas, entry, key)
+        members = list_consumers(canvas.state, entry, key)
         sections.append(parts.section(key, entry.label, members, remark="furthest behind first"))
     if plan.omitted:
         entries = [

@@ -15,19 +15,14 @@ def has_unknown_sender(state: State, channel: Channel) -> bool:
     if channel.kind == "subject":
         return not channel.senders
     stream = state.ledger.streams.get(channel.name)
-    return bool(
-        stream
-        and stream.messages > channel.sent
-        and not (channel.origin or state.since)
-        and channel.selected_consumers is None
-    )
+    is_whole = not (channel.origin or state.since) and channel.selected_consumers is None
+    return bool(stream and is_whole and stream.messages > channel.sent)
 
 
 def describe_removals(stream: Stream) -> str:
     """Return all reasons for which messages have left a stream; "" if none is known to have."""
     reasons = [why or "cause unknown" for why in stream.removals]
-    several = f" ({len(reasons)} causes)" * (len(reasons) > 1)  # the text may be cut short
-    return f"removed{several}: {', '.join(reasons)}" if reasons else ""
+    return f"removed: {', '.join(reasons)}" if reasons else ""
 
 
 def list_gaps(state: State, channel: Channel, has_belt: bool) -> list[str]:

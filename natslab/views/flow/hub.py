@@ -14,7 +14,16 @@ from natslab.drawing.text import short_name
 from natslab.views import _parts as parts
 from natslab.views._contract import describe_outage
 from natslab.views.flow.belt import Belt, draw_rate, draw_section, find_latest_trip
-from natslab.views.flow.canvas import Canvas, at_least, behind, delay, draw_frame, headed, list_remarks
+from natslab.views.flow.canvas import (
+    Canvas,
+    at_least,
+    behind,
+    delay,
+    draw_frame,
+    draw_scope,
+    headed,
+    list_remarks,
+)
 from natslab.views.flow.channels import OTHERS, unquote_wildcards
 from natslab.views.flow.labels import format_total
 from natslab.views.flow.model import HUB, LONG_NAME, Row
@@ -47,11 +56,8 @@ def draw_hub(canvas: Canvas, rows: Element, key: str = HUB, indent: float = MARG
 
     def draw(at: Frame) -> list[Mark]:
         marks = draw_frame(key, at, "dead" if is_down else "flight", is_down)
-        return [
-            Group(
-                key=key, marks=marks, title=f"The lab has {pluralize(count, 'server')}.", opens=["topology"]
-            )
-        ]
+        title = f"The lab has {pluralize(count, 'server')}."
+        return [Group(key=key, marks=marks, title=title, opens=["topology"])]
 
     content = boxes.pad(boxes.stack(boxes.pad(top, 4), rows), indent, 6, MARGIN, MARGIN)
     return behind(at_least(content, 60), draw, key)
@@ -59,10 +65,7 @@ def draw_hub(canvas: Canvas, rows: Element, key: str = HUB, indent: float = MARG
 
 def _draw_server(name: str, status: str) -> Element:
     """Return a server's name and state in a card, which is dashed unless the server is up."""
-    key, colour = (
-        f"{HUB}/{name}",
-        "line" if status == "up" else "retry dash" if status == "starting" else "dead dash",
-    )
+    key, colour = f"{HUB}/{name}", {"up": "line", "starting": "retry dash"}.get(status, "dead dash")
     texts = (
         boxes.text(f"{key}/name", name, parts.NAME, "middle"),
         boxes.text(f"{key}/status", status, "t12 ink2", "middle"),
@@ -111,13 +114,12 @@ def _draw_subject(canvas: Canvas, row: Row, has_track: bool) -> Element:
     key, channel = row.key, row.channel
     name = "other subjects" if key == OTHERS else channel.name
     heading = boxes.text(f"{key}/name", name, "t13 mono")
-    below: list[Element] = list_remarks(key, row.remarks)
+    below = [*list_remarks(key, row.remarks), draw_scope(key, row.scope)]
     if has_track:
 
         def draw_track(at: Frame) -> list[Mark]:
-            return [
-                path(f"{key}/lane", f"M{px(at.left - 12)} {px(at.y)}H{px(at.right + 12)}", "edge stored", 1.5)
-            ]
+            d = f"M{px(at.left - 12)} {px(at.y)}H{px(at.right + 12)}"
+            return [path(f"{key}/lane", d, "edge stored", 1.5)]
 
         below = [boxes.figure(2 * parts.DOT_RADIUS + 2, draw_track, key=f"port/{key}")]
     if row.rate and canvas.plan.options.has_controls:  # a chart would move the other rows
@@ -142,24 +144,20 @@ def _draw_stream(canvas: Canvas, row: Row) -> Element:
     view = "stream" if not channel.is_bucket else "kv" if channel.name.startswith("KV_") else "objects"
     kind = "bucket" if channel.is_bucket else "stream"
     count = f"{format_int(stream.messages)} stored" if stream else "deleted"
-    shown = (
-        f"{pluralize(stream.messages, 'revision')} kept"
-        if stream and view == "kv"
-        else count * (view == "stream" or not stream)
-    )
+    shown = "" if stream and view == "objects" else count
+    if stream and view == "kv":
+        shown = f"{pluralize(stream.messages, 'revision')} kept"
     aside = delay(boxes.text(f"{key}/count", shown, parts.COUNT), find_latest_trip(state, row))
     subjects = join_subjects(state, channel) if canvas.plan.options.is_live_system else ""
-    heading = headed(parts.title(key, channel.label, kind, subjects), aside)
+    name, remarks = parts.title(key, channel.label, kind, subjects), list_remarks(key, row.remarks)
+    # Under a token, all that follows the name is still about the whole stream.
+    heading = [name, headed(draw_scope(key, row.scope), aside)] if row.scope else [headed(name, aside)]
     title = f"The {kind} {short_name(channel.label)}: {count}."
 
     def measure(available: float) -> Block:
         belt = Belt(canvas, row, available) if stream else None
         dots = belt.draw_stream() if belt and row.has_belt else None
-        sections = [
-            draw_section(
-                key, heading, *list_remarks(key, row.remarks), dots, title=title, opens=[view, channel.label]
-            )
-        ]
+        sections = [draw_section(key, *heading, *remarks, dots, title=title, opens=[view, channel.label])]
         if belt:
             for entry in row.consumers:
                 sections += [parts.rule(f"{entry.key}/divider"), belt.draw_consumer(entry)]

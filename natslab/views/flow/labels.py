@@ -5,12 +5,42 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Mapping
+from itertools import chain, islice
+from typing import NamedTuple
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, pluralize
+from natslab.views.flow.channels import has_wildcard
 from natslab.views.flow.state import Channel, Client, Edge, State
 
-TextLine = tuple[str, str, str]  # text, its classes, and a count
+_MAX_COUNTED = 1_000  # subjects of one pattern
+
+
+class TextLine(NamedTuple):
+    """A line in a card: a subject or a few words, and a number of messages."""
+
+    text: str
+    font: str = ""
+    count: str = ""
+    subjects: str = ""  # for how many the text stands, if it is a pattern that natslab has made
+
+
+def count_subjects(state: State, pattern: str, edges: list[Edge]) -> str:
+    """Return for how many of the edges' subjects a pattern stands, as in "40 subjects"; "" if it is none."""
+    if not has_wildcard(pattern):
+        return ""
+    seen = dict.fromkeys(chain.from_iterable(edge.distinct for edge in edges))
+    matching = [each for each in islice(seen, _MAX_COUNTED) if overlaps(pattern, each)]
+    count = sum(not has_wildcard(each) for each in matching)
+    noun = "key" if pattern.startswith("key ") else "subject"
+    if (
+        count < len(matching)
+        or len(seen) > _MAX_COUNTED
+        or state.is_partial
+        or any(e.is_partial for e in edges)
+    ):
+        return f"{format_int(count)}+ {noun}s" if count > 1 else f"matching {noun}s"
+    return pluralize(count, noun) if count else f"matching {noun}s"
 
 
 def list_shares(
@@ -28,13 +58,19 @@ def list_shares(
     if not shares or shares.total() < total:
         shares["all others" if shares else "received"] = total - shares.total()
     return [
-        (text, "mono" * (" " not in text and text != "received"), format_int(n) + plus)
+        TextLine(
+            text,
+            "mono" * (" " not in text and text != "received"),
+            format_int(n) + plus,
+            "" if text in edge.labels else count_subjects(state, text, [edge]),
+        )
         for text, n in shares.items()
     ]
 
 
-def _list_counts(counts: dict[str, int]) -> list[TextLine]:
-    return [(text, "w6", format_int(count)) for text, count in counts.items() if count]
+def list_counts(counts: dict[str, int]) -> list[TextLine]:
+    """Return a bold line for each number of messages, except for 0."""
+    return [TextLine(text, "w6", format_int(count)) for text, count in counts.items() if count]
 
 
 def list_notes(edges: list[Edge]) -> list[TextLine]:
@@ -45,7 +81,7 @@ def list_notes(edges: list[Edge]) -> list[TextLine]:
         f"{'last reply' if max(e.count, e.replies) > 1 else 'replied'} “{e.reply}”" for e in edges if e.reply
     ]
     problems = sum((Counter(edge.problems) for edge in edges), Counter[str]())
-    return [(text, "", "") for text in lines] + _list_counts(problems)
+    return [TextLine(text) for text in lines] + list_counts(problems)
 
 
 def list_only_subject(client: Client, channels: list[Channel]) -> list[TextLine]:
@@ -53,12 +89,7 @@ def list_only_subject(client: Client, channels: list[Channel]) -> list[TextLine]
     subjects = {
         s for c in channels if client.name in c.senders for s in c.senders[client.name].subjects or [c.name]
     }
-    return [(subject, "mono", "") for subject in subjects if len(subjects) == 1]
-
-
-def list_retries(client: Client) -> list[TextLine]:
-    """Return a line that counts the messages that a sender is retrying, if there are any."""
-    return [("retrying", "w6", format_int(len(client.retrying)))] * bool(client.retrying)
+    return [TextLine(subject, "mono") for subject in subjects if len(subjects) == 1]
 
 
 def list_subscriptions(client: Client, channels: list[Channel], limit: int) -> list[TextLine]:
@@ -70,22 +101,24 @@ def list_subscriptions(client: Client, channels: list[Channel], limit: int) -> l
         patterns.append(f"queue {interests[0].queue}")
     if len(patterns) > limit:
         patterns[limit - 1 :] = [f"and {len(patterns) - limit + 1} more"]
-    return [(pattern, "" if " " in pattern else "mono", "") for pattern in patterns]
+    return [TextLine(pattern, "mono" * (" " not in pattern)) for pattern in patterns]
 
 
 def list_backlog(client: Client, channels: list[Channel]) -> list[TextLine]:
     """Return a line for each of a client's subscriptions to these channels in which messages wait."""
     subjects = [c.name for c in channels if c.kind == "subject" and not client.reports_work]
     return [
-        ("waiting" if [each.text] == subjects else f"wait in {each.text}", "", format_int(each.backlog))
+        TextLine(
+            "waiting" if [each.text] == subjects else f"wait in {each.text}", "", format_int(each.backlog)
+        )
         for each in client.interests.values()
         if each.backlog and any(overlaps(each.text, subject) for subject in subjects)
     ]
 
 
-def list_discarded(client: Client) -> list[TextLine]:
-    """Return a line that counts what a client's library has discarded, in any subscription."""
-    return _list_counts({"dropped" if len(client.interests) == 1 else "all drops": client.discarded})
+def list_discarded(clients: list[Client], count: int) -> list[TextLine]:
+    """Return a line for the messages that these clients' libraries have discarded, in any subscription."""
+    return list_counts({"dropped" if all(len(c.interests) == 1 for c in clients) else "all drops": count})
 
 
 def name_clients(names: list[str]) -> str:

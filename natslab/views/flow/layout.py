@@ -16,7 +16,7 @@ from natslab.drawing import boxes
 from natslab.drawing.boxes import Block, Element, Frame, Sheet
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import rect
-from natslab.drawing.scene import MARGIN, TOP
+from natslab.drawing.scene import MARGIN, TOP, Mark
 from natslab.views.flow import hub
 from natslab.views.flow.belt import Belt
 from natslab.views.flow.canvas import Canvas, behind
@@ -30,6 +30,8 @@ from natslab.views.flow.columns import (
     find_wide_columns,
     measure_card,
     measure_row,
+    measure_row_words,
+    measure_words,
     share_width,
 )
 from natslab.views.flow.model import HUB, Part, Row
@@ -38,6 +40,7 @@ from natslab.views.flow.routes import Route
 _GUTTER = 34.0  # in which a dot travels beside cards
 _LEAP = 40.0  # from one tier down to the next
 _MIN_BESIDE = 420  # width between the margins in which receivers fit beside the rows
+_MIN_ROW = 175  # width that a row keeps when receivers with long words are beside it
 _LIVE_BOTTOM = 398  # of a live system with a stream and two consumers
 
 
@@ -80,20 +83,13 @@ class Layout:
         if queue:
             key = f"queue/{members[0].name}"
             name = boxes.text(f"{key}/name", f"queue group {queue}", "t12 ink2", "end")
-            cards = behind(
-                boxes.pad(boxes.stack(boxes.pad(name, right=6), cards, gap=2), bottom=4),
-                lambda at: [
-                    rect(
-                        key,
-                        at.left - 5,
-                        at.top - 2,
-                        at.right - at.left + 10,
-                        at.bottom - at.top + 3,
-                        "edge flight dash",
-                        14,
-                    )
-                ],
-            )
+
+            def draw_outline(at: Frame) -> list[Mark]:
+                size = at.right - at.left + 10, at.bottom - at.top + 3
+                return [rect(key, at.left - 5, at.top - 2, *size, "edge flight dash", 14)]
+
+            named = boxes.stack(boxes.pad(name, right=6), cards, gap=2)
+            cards = behind(boxes.pad(named, bottom=4), draw_outline)
         width = max(measure_card(part, self.options) for part in members)
         return _Unit(cards, {part.key: self.plan.list_targets(part) for part in members}, width, bool(queue))
 
@@ -102,12 +98,10 @@ class Layout:
         plan, units = self.plan, []
         for (queue, _), run in groupby(plan.receivers, self._find_queue):
             members = list(run)
-            is_outlined = queue and (members[1:] or self.options.height)
-            units += (
-                [self._make_unit(members, queue[0])]
-                if queue and is_outlined
-                else [self._make_unit([m]) for m in members]
-            )
+            if queue and (members[1:] or self.options.height):
+                units.append(self._make_unit(members, queue[0]))
+            else:
+                units += [self._make_unit([member]) for member in members]
         if row := next((row for row in plan.rows if plan.has_replicas and row.consumers), None):
             workers = boxes.pad(boxes.stack(*(unit.element for unit in units), gap=GAP), 6, 0, 6, 6)
 
@@ -122,12 +116,10 @@ class Layout:
         """Return the queue group whose outline includes a card, if any, and the card's rows."""
         queue = find_queue(client := part.clients[0])
         if self.options.is_live_system:  # a member that is away keeps its place in the group
-            queue = next(
-                ((name, pattern) for pattern, name in reversed(client.patterns.items()) if name), None
-            )
-        return queue if part.has_seat and not part.is_group else None, [] if self.options.height else list(
-            part.ends
-        )
+            queues = ((name, pattern) for pattern, name in reversed(client.patterns.items()) if name)
+            queue = next(queues, None)
+        ends = [] if self.options.height else list(part.ends)
+        return queue if part.has_seat and not part.is_group else None, ends
 
     def _paint(self, block: Block, x: float, y: float) -> float:
         """Paint a block, and return the y of its lower edge."""
@@ -192,9 +184,8 @@ class Layout:
         # Units that would overlap form a stack, whose top is the mean of what its members ask for.
         stacks: list[tuple[list[Block], list[float]]] = []
         for entry in sorted(side, key=find_middle):
-            stacks.append(
-                ([entry[1]], [find_middle(entry) - min(entry[1].height / 2, self._find_anchor(entry[0]))])
-            )
+            anchor = min(entry[1].height / 2, self._find_anchor(entry[0]))
+            stacks.append(([entry[1]], [find_middle(entry) - anchor]))
             while len(stacks) > 1:
                 (upper, upper_tops), (lower, lower_tops) = stacks[-2:]
                 height = sum(block.height + GAP for block in upper)
@@ -278,12 +269,8 @@ class Layout:
         alike: dict[object, list[_Unit]] = {}
         for unit in units:
             alike.setdefault(frozenset(order.get(key) for key in unit.list_targets()), []).append(unit)
-        choices = (
-            [list(alike.values())]
-            if self.options.client_slot[0]
-            else [[[unit] for unit in units], list(alike.values())]
-        )
-        for stacks in choices:
+        singles = [[unit] for unit in units]
+        for stacks in [singles] * (not self.options.client_slot[0]) + [list(alike.values())]:
             needs = [max(unit.width for unit in each) + _GUTTER * _has_trunk(each) for each in stacks]
             if widths := share_width(needs, self.width) or [self.width] * (len(stacks) == 1):
                 return list(zip(stacks, widths, strict=True))
@@ -295,23 +282,15 @@ class Layout:
         widths = share_width([measure_row(row) for row in rows], self.width - 2 * hub.MARGIN)
         senders, receivers = self._form_stacks(self.senders), self._form_stacks(self.receivers + self.drops)
         outlets = {key for unit in self.receivers for key in unit.list_targets()}
-        is_hidden = any(
-            outlets & {*row.list_ends()[:-1]} for row in rows
-        )  # only a row's last part has a lower edge
-        if (
-            widths is None
-            or senders is None
-            or receivers is None
-            or is_hidden
-            or plan.has_replicas
-            or hub.list_copies(rows)
-        ):
+        # Only a row's last part has a lower edge.
+        is_hidden = any(outlets & {*row.list_ends()[:-1]} for row in rows)
+        is_stacked = is_hidden or plan.has_replicas or hub.list_copies(rows)
+        if widths is None or senders is None or receivers is None or is_stacked:
             return False
         cells = ((hub.draw_row(self.canvas, row), width) for row, width in zip(rows, widths, strict=True))
         y = self._place_tier(senders, TOP, is_sender=True) + _LEAP if senders else TOP
-        bottom = self._paint(
-            hub.draw_hub(self.canvas, boxes.row(*cells, gap=GAP, align=None))(self.width), MARGIN, y
-        )
+        middle = hub.draw_hub(self.canvas, boxes.row(*cells, gap=GAP, align=None))
+        bottom = self._paint(middle(self.width), MARGIN, y)
         end = self._place_tier(receivers, bottom + _LEAP, is_sender=False)
         self._add_slot(MARGIN + _GUTTER, end + GAP, self.width - _GUTTER)
         for stacks, is_sender in ((senders, True), (receivers, False)):
@@ -321,11 +300,8 @@ class Layout:
                     way: list[Point] = [(at.x, at.bottom if is_sender else at.top)]
                     if _has_trunk(units):
                         trunk, port = at.left - _GUTTER / 2, self._find_port(card)
-                        way = [
-                            (at.left, port),
-                            (trunk, port),
-                            (trunk, y - _LEAP if is_sender else bottom + _LEAP),
-                        ]
+                        turn = y - _LEAP if is_sender else bottom + _LEAP
+                        way = [(at.left, port), (trunk, port), (trunk, turn)]
                     if self.frames[key].left + 8 <= way[-1][0] <= self.frames[key].right - 8:
                         x = way[-1][0]  # straight down
                     route = Route(way, [(x, y)], True) if is_sender else Route([(x, bottom)], way[::-1], True)
@@ -352,10 +328,10 @@ class Layout:
         """Stack the rows below their senders, and put the receivers beside or below them."""
         plan, is_beside = self.plan, self.width >= _MIN_BESIDE and not self.options.client_slot[0]
         units = self.receivers + self.drops
-        right = min(
-            round(0.37 * self.width),
-            max([150, *(unit.width for unit in units)]) + 16 + 40 * plan.has_replicas,
-        )
+        indent = _GUTTER if plan.senders else hub.MARGIN
+        usual = max([150, *(unit.width for unit in units)]) + 16 + 40 * plan.has_replicas
+        spare = self.width - _GUTTER - indent - hub.MARGIN - max(_MIN_ROW, measure_row_words(plan.rows))
+        right = max(min(round(0.37 * self.width), usual), measure_words(plan.receivers, spare))
         left = self.width - (right + _GUTTER if is_beside else _GUTTER) * bool(units)
         receivers = [(unit, unit.element(right if is_beside else left)) for unit in units]
         needs = self._measure_needs(receivers * is_beside)
@@ -367,28 +343,18 @@ class Layout:
         y, top, seen = TOP - GAP - 4.0, 0.0, set[str]()
         for i, (senders, rows) in enumerate(bands.items() or [((), [])]):
             y, self._last_hub = y + GAP + 4, f"{HUB}/{i + 1}" if i else HUB
-            members = {
-                part.key + f"@{i + 1}" * (part.key in seen): part
-                for part in plan.senders
-                if part.key in senders
-            }
-            cards = (
-                draw_card(self.canvas, p, [row.key for row in rows], key[len(p.key) :])
-                for key, p in members.items()
-            )
+            members = {p.key + f"@{i + 1}" * (p.key in seen): p for p in plan.senders if p.key in senders}
+            ends = [row.key for row in rows]
+            cards = (draw_card(self.canvas, p, ends, key[len(p.key) :]) for key, p in members.items())
             seen.update(senders)
             if members:
                 stacked = boxes.pad(boxes.stack(*cards, gap=GAP - 2), _GUTTER * (len(members) > 1))
                 y = self._paint(stacked(left if i else self.width), MARGIN, y) + 10
             top = top or y
-            indent = _GUTTER if plan.senders else hub.MARGIN
-            y = self._paint(
-                self._draw_middle(rows, [needs[row.key] for row in rows], self._last_hub, indent)(left),
-                MARGIN,
-                y,
-            )
+            middle = self._draw_middle(rows, [needs[row.key] for row in rows], self._last_hub, indent)
+            y = self._paint(middle(left), MARGIN, y)
             for key, part in members.items():
-                self._route_down(self.frames[key], part, rows, len(members) > 1)
+                self._route_down(self.frames[key], part, ends, len(members) > 1)
         if is_beside:
             self._place_level(receivers, MARGIN + self.width - right, top)
             self._route_sideways(units, False)
@@ -399,9 +365,9 @@ class Layout:
         self._add_slot(MARGIN, y, left)
         self._route_around(units, MARGIN + left + _GUTTER / 2)
 
-    def _route_down(self, at: Frame, part: Part, rows: Sequence[Row], is_indented: bool) -> None:
+    def _route_down(self, at: Frame, part: Part, ends: Sequence[str], is_indented: bool) -> None:
         """Route a sender's lines down the trunk on the left, and into its rows."""
-        x, ends = MARGIN + _GUTTER / 2 - 2, [row.key for row in rows]
+        x = MARGIN + _GUTTER / 2 - 2
         start = [(at.left, at.y), (x, at.y)] if is_indented else [(x, at.bottom)]
         for key in self.plan.list_targets(part):
             if key in self.frames and (self.plan.has_replicas or key in ends):

@@ -71,9 +71,7 @@ def draw_lines(
 ) -> tuple[list[Mark], set[tuple[str, str]]]:
     """Return all lines, in colour for the `featured` channels, and the ends of those too busy for dots."""
     plan, marks, busy = layout.plan, [], set()
-    coloured = {
-        key for row in plan.rows if any(row.channel is c for c in featured) for key in row.list_ends()
-    }
+    coloured = {key for row in plan.rows if row.channel in featured for key in row.list_ends()}
     for part in (*plan.senders, *plan.receivers):
         for key, line in _find_lines(state, plan, part).items():
             if (route := layout.routes.get((part.key, key))) is None:
@@ -84,9 +82,7 @@ def draw_lines(
             if not (line.count or plan.options.height) and key != HUB:
                 line.style = "subscribed"
             colour = "flight" if is_busy or (key in coloured and line.count) else "stored"
-            marks.append(
-                _draw_line(part.key, key, route, line, "dead" if line.style == "crashed" else colour, is_busy)
-            )
+            marks.append(_draw_line(part.key, key, route, line, colour, is_busy))
     for row in plan.rows:
         if route := layout.routes.get((f"nobody/{row.key}", row.key)):
             marks.append(_draw_line("dropped", row.key, route, Line("crashed"), "dead"))
@@ -98,7 +94,7 @@ def _draw_line(card: str, end: str, route: Route, line: Line, colour: str, is_bu
     """Return a line, with an arrowhead for its messages and one for their replies."""
     pen, has_head = Pen(f"line/{card}/{end}"), line.style in ("active", "crashed")
     dash = {"active": "", "crashed": " dash"}.get(line.style, " dots")
-    way = route.shorten(5) if has_head else route
+    way, colour = route.shorten(5) if has_head else route, "dead" if line.style == "crashed" else colour
     pen.path("way", way.format(), f"edge {colour}{dash}", 3 if is_busy else 1.5)
     if has_head:
         pen.path("head", route.format_arrow(), f"fill {colour}")

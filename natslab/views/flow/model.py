@@ -26,6 +26,7 @@ class Part(msgspec.Struct):
     has_seat: bool = False  # for a receiver's present or latest message
     count: int = 0  # of its messages
     is_partial: bool = False  # that count is a lower bound
+    discarded: int = 0  # by its clients' libraries
 
     @property
     def status(self) -> str:
@@ -41,6 +42,7 @@ class ConsumerRow(msgspec.Struct):
     names: list[str]
     consumers: list[Consumer]  # those that have not been deleted
     has_dots: bool = False
+    scope: str = ""  # a remark, if its counts include what the view's filter leaves out
 
 
 class Row(msgspec.Struct):
@@ -51,6 +53,7 @@ class Row(msgspec.Struct):
     has_belt: bool = False  # it shows its messages as dots
     rate: float = 0.0  # messages a second, if they are too many for dots
     remarks: list[str] = []  # the lines below its name
+    scope: str = ""  # a remark, if its counts include what the view's filter leaves out
     consumers: list[ConsumerRow] = []
 
     def list_ends(self) -> list[str]:

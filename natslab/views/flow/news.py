@@ -10,15 +10,7 @@ from natslab.views.flow.clients import find_idle_member
 from natslab.views.flow.consumers import choose_consumer
 from natslab.views.flow.dots import name_message
 from natslab.views.flow.selection import select_channels
-from natslab.views.flow.state import (
-    DEAD,
-    DEFAULTS,
-    READING_TIME,
-    Channel,
-    News,
-    Options,
-    State,
-)
+from natslab.views.flow.state import DEAD, DEFAULTS, READING_TIME, Channel, News, Options, State
 
 NOTICE_TIME = READING_TIME + 3  # seconds of later traffic for which a notice stays
 

@@ -6,11 +6,7 @@ from natslab._util.text import spell_number
 from natslab.drawing.text import short_name
 from natslab.views._contract import describe_outage
 from natslab.views.flow.cluster import find_group
-from natslab.views.flow.state import (
-    Channel,
-    Options,
-    State,
-)
+from natslab.views.flow.state import Channel, Options, State
 from natslab.views.raft import state as raft
 from natslab.views.raft.analysis import commit_blocker, find_partitions
 
@@ -63,10 +59,8 @@ def describe_stalled(state: State) -> str:
 
 def _describe_blocked(state: State, options: Options, group: raft.Group) -> tuple[str, str]:
     """Return why a replicated stream stores nothing, and what will end that."""
-    name, needed = (
-        short_name(group.stream),
-        f"{spell_number(group.quorum)} of its {spell_number(len(group.peers))}",
-    )
+    name = short_name(group.stream)
+    needed = f"{spell_number(group.quorum)} of its {spell_number(len(group.peers))}"
     if not any(side.has_quorum for side in find_partitions(state.raft, group)):
         return (
             f"{name} has no majority, so it can store no {options.noun}.",

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
 from natslab.tape.ledger.stream import Stream
+from natslab.views.flow.channels import OTHERS, list_tokens
 from natslab.views.flow.consumers import list_consumer_rows
 from natslab.views.flow.gaps import list_gaps
+from natslab.views.flow.labels import count_subjects
 from natslab.views.flow.model import Row
 from natslab.views.flow.state import BLUR_RATE, Channel, Options, State
 
@@ -29,15 +31,30 @@ def build_rows(state: State, options: Options, channels: dict[str, Channel], has
         row.remarks = _list_remarks(state, options, channel, row.has_belt)
         if not (options.height or options.is_live_system):
             row.remarks += list_gaps(state, channel, row.has_belt)
-        rate = sum(edge.find_rate(state.now) for edge in channel.senders.values())
+        whole = state.channels[row.key]  # which the chart shows, even if a token has narrowed the channel
+        rate = sum(edge.find_rate(state.now) for edge in whole.senders.values())
         row.rate = rate if rate > BLUR_RATE else 0.0
         if row.key in streams and channel.name in state.ledger.streams:
             limit = MAX_CONSUMERS if row.has_belt and len(streams) <= 2 else MAX_CROWDED_CONSUMERS
             row.consumers = list_consumer_rows(state, channel, 1 if has_replicas else limit)
+        if state.of:
+            _mark_unfiltered(state, row)
     _give_dots(state, rows)
     if not options.height:
         _sort_rows(rows)
     return rows
+
+
+def _mark_unfiltered(state: State, row: Row) -> None:
+    """Give a remark to a row and to its consumers, if their counts include more than the filters select."""
+    remark = f"not only {', '.join(state.of)}"
+    if row.key == OTHERS:
+        row.scope = remark
+    elif row.channel.selected_consumers is not None:
+        row.scope = f"whole {'bucket' if row.channel.is_bucket else 'stream'}, {remark}:"
+        for entry in row.consumers:
+            if not all(list_tokens(state, f) for each in entry.consumers for f in each.filters or [">"]):
+                entry.scope = remark
 
 
 def _give_dots(state: State, rows: list[Row]) -> None:
@@ -61,10 +78,7 @@ def _sort_rows(rows: list[Row]) -> None:
     firsts: dict[tuple[str, ...], int] = {}
     ranks = {}
     for i, row in enumerate(rows):
-        sender, receiver = (
-            next(iter(row.channel.senders), row.key),
-            next(iter(row.channel.receivers), row.key),
-        )
+        sender, receiver = (next(iter(e), row.key) for e in (row.channel.senders, row.channel.receivers))
         ranks[row.key] = firsts.setdefault((sender,), i), firsts.setdefault((sender, receiver), i)
     rows.sort(key=lambda row: ranks[row.key])
 
@@ -80,23 +94,18 @@ def _list_remarks(state: State, options: Options, channel: Channel, has_belt: bo
     stream, is_live = state.ledger.streams.get(channel.name), options.is_live_system
     if channel.kind == "subject":
         replies = sum(edge.replies for edge in channel.senders.values())
+        bound = "at least " * (channel.is_sampled or channel.is_partial or state.is_partial)
         lines = [
-            f"in {channel.account}" if channel.account not in ("", state.default_account) else "",
-            f"{format_int(channel.shared)} also to {channel.stream}"
-            if channel.shared and not is_live
-            else "",
-            "at least " * (channel.is_sampled or channel.is_partial or state.is_partial)
-            + pluralize(replies, "reply", "replies")
-            if replies or channel.requests
-            else "",
+            count_subjects(state, channel.name, [*(channel.senders or channel.receivers).values()]),
+            f"in {channel.account}" * (channel.account not in ("", state.default_account)),
+            f"{format_int(channel.shared)} also to {channel.stream}" * bool(channel.shared and not is_live),
+            f"{bound}{pluralize(replies, 'reply', 'replies')}" * bool(replies or channel.requests),
         ]
     elif stream is None:
         lines = []
     elif channel.is_bucket:
-        lines = [
-            channel.origin,
-            *(_list_keys(channel, stream) if channel.name[0] == "K" else ["object store"]),
-        ]
+        contents = _list_keys(channel, stream) if channel.name[0] == "K" else ["object store"]
+        lines = [channel.origin, *contents]
     else:
         replicas = state.raft.streams[stream.name].replicas if stream.name in state.raft.streams else 1
         subjects = join_subjects(state, channel)

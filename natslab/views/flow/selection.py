@@ -8,7 +8,7 @@ from natslab._util.subjects import overlaps
 from natslab.views._families import find_family
 from natslab.views.flow.channels import OTHERS, has_wildcard
 from natslab.views.flow.consumers import find_consumers
-from natslab.views.flow.state import Channel, State
+from natslab.views.flow.state import Channel, Edge, State
 
 
 def select_channels(state: State) -> dict[str, Channel]:
@@ -40,6 +40,12 @@ def _is_named(state: State, channel: Channel, name: str) -> bool:
     return name in (channel.name, channel.label, *members) or is_consumer or is_family or has_match
 
 
+def _narrow(edge: Edge, count: int, **fields: object) -> Edge:
+    """Return a copy of an edge with `count` of its messages. Only the whole has a rate and problems."""
+    part = replace(edge, count=count, **fields)
+    return part if count == edge.count else replace(part, rate=0.0, problems={})
+
+
 def _select_tokens(state: State, channel: Channel, tokens: set[str]) -> Channel | None:
     """Return a subject that has one of the tokens, or a copy of a stream with only that traffic."""
 
@@ -57,22 +63,18 @@ def _select_tokens(state: State, channel: Channel, tokens: set[str]) -> Channel 
         is_incomplete |= is_partial
         if subjects:
             count = sum(subjects.values())
-            part = replace(edge, count=count, subjects=subjects, is_partial=is_partial)
-            senders[name] = part if count == edge.count else replace(part, rate=0.0, problems={})
+            senders[name] = _narrow(edge, count, subjects=subjects, is_partial=is_partial)
+            senders[name].distinct = {s: n for s, n in edge.distinct.items() if has_token(s) or s == ">"}
     sent = {subject for edge in senders.values() for subject in edge.subjects}
     consumers = [
         name
         for name, each in find_consumers(state, channel).items()
-        if each
-        and (
-            any(map(has_token, each.filters))
-            or any(overlaps(pattern, subject) for pattern in each.filters or [">"] for subject in sent)
-        )
+        if each and any(has_token(f) or any(overlaps(f, s) for s in sent) for f in each.filters or [">"])
     ]
     receivers = {}
     for name, edge in channel.receivers.items():
         if counts := {each: count for each, count in edge.consumers.items() if each in consumers}:
-            receivers[name] = replace(edge, count=sum(counts.values()), consumers=counts)
+            receivers[name] = _narrow(edge, sum(counts.values()), consumers=counts)
     if not (senders or consumers):
         return None
     return replace(

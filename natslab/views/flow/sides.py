@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from collections import Counter
 
+from natslab._util.text import pluralize
 from natslab.views._accounts import has_interest
-from natslab.views._families import group_by_family
-from natslab.views.flow.channels import generalize
+from natslab.views._families import group_by_family, widen_pattern
 from natslab.views.flow.labels import (
+    TextLine,
     count_messages,
+    count_subjects,
     format_total,
     is_undercounted,
     list_backlog,
+    list_counts,
     list_discarded,
     list_notes,
     list_only_subject,
-    list_retries,
     list_shares,
     list_subscriptions,
     name_clients,
@@ -56,11 +58,12 @@ class _Side:
         clients = [self.state.clients[name] for name in self.ends]
         clients.sort(key=lambda c: c.sender_rank if self.is_sender else c.receiver_rank)
         if self.options.merge_receivers and not self.is_sender and clients[1:]:
-            part = self._make_part(
-                "clients", name_clients([c.name for c in clients]).partition(" ")[2], clients
-            )
+            noun = name_clients([c.name for c in clients]).partition(" ")[2]
+            part = self._make_part("clients", noun, clients)
             part.is_group = part.has_seat = True
-            part.lines = [("", ("received", "", format_total(self.state, part.count, part.is_partial)))]
+            part.lines = [
+                ("", TextLine("received", "", format_total(self.state, part.count, part.is_partial)))
+            ]
             return [part]
         if self.options.is_live_system:  # the largest family comes first, whoever has connected first
             ranked = sorted(group_by_family(c.name for c in clients).values(), key=len, reverse=True)
@@ -140,6 +143,9 @@ class _Side:
         part = Part(key, name, clients, self.is_sender, dict(ends))
         part.count = ends.total() if only_end else count_messages(clients, channels, self.is_sender)
         part.is_partial = is_undercounted(clients, channels, self.is_sender)
+        for client in () if self.is_sender else clients:
+            if only_end in ("", next(iter(self.ends[client.name]), HUB)):  # it may be in several groups
+                part.discarded += client.discarded
         return part
 
     def _build_group(self, key: str, name: str, clients: list[Client], only_end: str = "") -> Part:
@@ -156,15 +162,20 @@ class _Side:
                     continue
             subjects = [subject for edge in edges if self.is_sender for subject in edge.subjects]
             via = next((f"via {entry.label}" for entry in row.consumers if entry.key == end), "")
-            text = generalize(subjects) if subjects else via or row.channel.label
+            text = widen_pattern(*subjects) if subjects else via or row.channel.label
+            if row.channel.is_bucket and text in ("*", ">"):  # its keys have nothing in common
+                text = row.channel.label
             total = format_total(self.state, count, part.is_partial)
-            part.lines.append((end, (text, "mono" * (" " not in text), total)))
+            size = "" if via else count_subjects(self.state, text, edges)
+            part.lines.append((end, TextLine(text, "mono" * (" " not in text), total, size)))
         problems = Counter[str]()
         for row in self.plan.rows if not only_end else ():
             for edge in filter(None, (self._get_edges(row).get(c.name) for c in clients)):
                 problems.update(edge.problems)
-        problems.update(client.status for client in clients if client.status in DEAD)
-        part.lines += [("", line) for line in list_notes([Edge(problems=problems)])]
+        lines = list_counts(problems) + list_discarded(clients, part.discarded)
+        deaths = Counter(client.status for client in clients if client.status in DEAD)
+        lines += [TextLine(f"{pluralize(n, 'client')} {status}", "w6") for status, n in deaths.items()]
+        part.lines += [("", line) for line in lines]
         return part
 
     def _build_client(self, client: Client, has_seats: bool) -> Part:
@@ -179,9 +190,9 @@ class _Side:
             self._list_sent(part, client)
         elif not is_plain:
             self._list_received(part, client)
-            part.lines += [("", line) for line in list_discarded(client)]
+            part.lines += [("", line) for line in list_discarded([client], part.discarded)]
         if self.is_sender:
-            part.lines += [("", line) for line in list_retries(client)]
+            part.lines += [("", line) for line in list_counts({"retrying": len(client.retrying)})]
         else:
             is_alone = len(state.channels) <= 1 and not state.since and client.status != "exited"
             is_worker = client.reports_work or any(client.sources.values())
@@ -190,10 +201,8 @@ class _Side:
             part.has_seat = (
                 is_plain or is_worker or (is_alone and has_seats and (is_shown or options.has_controls))
             )
-        if (
-            self.plan.has_replicas and client.earlier_server and not is_plain
-        ):  # its line shows only the latest
-            part.lines.append(("", (f"earlier on {client.earlier_server}", "", "")))
+        if self.plan.has_replicas and client.earlier_server and not is_plain:  # its line is to the latest
+            part.lines.append(("", TextLine(f"earlier on {client.earlier_server}")))
         return part
 
     def _list_sent(self, part: Part, client: Client) -> None:
@@ -209,7 +218,7 @@ class _Side:
             name = "not stored" if channel.name in stored else channel.name  # its stream came later, or went
             counts = edge.subjects if channel.kind == "stream" else {name: count}
             if len(counts) > 1 and max(map(len, counts)) > 2 * LONG_NAME:  # each would take several lines
-                counts = {generalize(list(counts)): sum(counts.values())}
+                counts = {widen_pattern(*counts): sum(counts.values())}
             lines = list_shares(self.state, counts, count, edge, _MAX_SUBJECTS) + list_notes([edge])
             part.lines += [(end, line) for line in lines]
 
@@ -219,7 +228,7 @@ class _Side:
         edges = [(row, edge) for row in rows if (edge := row.channel.receivers.get(client.name))]
         if not edges:
             lines = list_subscriptions(client, [row.channel for row in rows], _MAX_SUBJECTS)
-            lines += [("got nothing", "w6", "")] * bool(client.status and not client.received)
+            lines += [TextLine("got nothing", "w6")] * bool(client.status and not client.received)
             part.lines += [("", line) for line in lines]
             return
         uses = Counter(label for row, edge in edges if row.channel.kind == "subject" for label in edge.labels)
@@ -232,13 +241,13 @@ class _Side:
                 part.lines += [(end, line) for line in lines]
             uses.subtract(edge.labels.keys())
             for label in (each for each in edge.labels if each in shared and not uses[each]):
-                part.lines.append(("", (label if " " in label else f"via {label}", "ink3", "")))
+                part.lines.append(("", TextLine(label if " " in label else f"via {label}", "ink3")))
             part.lines += [("", line) for line in list_notes([edge])]
         lines = list_backlog(client, [row.channel for row in rows])
         if client.status or any(channel.dropped for channel in state.channels.values()):
             # Its unused subscriptions matter only if they may be a mistake.
             patterns = dict.fromkeys(each.text for each in client.list_unused())
-            lines += [(text, "mono", "0") for text in patterns][:_MAX_SUBJECTS]
+            lines += [TextLine(text, "mono", "0") for text in patterns][:_MAX_SUBJECTS]
         part.lines += [("", line) for line in lines]
 
 

@@ -24,6 +24,7 @@ MAX_MESSAGES = 200  # that later events can refer to
 MAX_BURST = 4_000
 MAX_TRIPS = 80
 MAX_INTERESTS = 30  # labels of one edge
+MAX_DISTINCT = 250  # subjects of one edge that are told apart
 MAX_SOURCES = 1_000  # subscriptions, or consumers, of one client
 BLUR_RATE = 12  # messages a second on one line, above which it shows a rate instead of dots
 MAX_HISTORY = 60  # seconds in a chart
@@ -91,12 +92,12 @@ class Edge(msgspec.Struct, omit_defaults=True):
     t: float = 0.0  # tape seconds of its latest message
     labels: dict[str, int] = {}  # the count by subscription or consumer
     subjects: dict[str, int] = {}  # the count by subject or key, for a stream
+    distinct: dict[str, int] = {}  # the count by subject or key, never merged; under ">" beyond MAX_DISTINCT
     origins: dict[str, bool] = {}  # the latest known senders of a receiver's core messages
     is_received: bool = False  # one of a sender's core messages is known to have reached a receiver
     problems: dict[str, int] = {}  # the count of those that were, e.g., "not stored" or "redelivered"
     reply: str = ""  # the beginning of a receiver's latest reply
     account: str = ""  # the client's, if the channel is in another one
-    trip: str = ""  # of its latest message
     shared: int = 0  # of a sender's core messages, those that a stream's lane counts too
     subscriptions: int = 0  # the most that a receiver had to one pattern at once, outside queue groups
     is_partial: bool = False  # its counts are lower bounds
@@ -112,6 +113,13 @@ class Edge(msgspec.Struct, omit_defaults=True):
         self.count += count
         self.recent += count
 
+    def add_subject(self, subject: str, count: int) -> None:
+        """Count messages under their own subject, so that a pattern can show how many it stands for."""
+        key = subject if subject in self.distinct or len(self.distinct) < MAX_DISTINCT else ">"
+        self.distinct[key] = self.distinct.get(key, 0) + count
+        if self.distinct[key] <= 0:
+            del self.distinct[key]
+
     def _knows(self, label: str) -> bool:
         """Return whether a label's count is known, which it is not if it may have been left out."""
         return label in self.labels or sum(self.labels.values()) == self.count
@@ -123,6 +131,8 @@ class Edge(msgspec.Struct, omit_defaults=True):
         self.labels = dict(known[:MAX_INTERESTS])
         self.problems = dict(Counter(self.problems) + Counter(other.problems))
         self.origins = dict([*(self.origins | other.origins).items()][-MAX_INTERESTS:])
+        for subject, count in other.distinct.items():
+            self.add_subject(subject, count)
         self.count += other.count
         self.shared += other.shared
         self.is_partial |= other.is_partial
@@ -328,9 +338,7 @@ class State(ViewState, kw_only=True):
 
     clients: dict[str, Client] = {}
     channels: dict[str, Channel] = {}  # by "stream/NAME" or "subject/NAME"
-    departed_patterns: dict[
-        str, list[str]
-    ] = {}  # client -> its patterns when it left, except those of queue groups
+    departed_patterns: dict[str, list[str]] = {}  # of each client when it left, outside queue groups
     retired: dict[str, bool] = {}  # subjects that have lost their channel to newer ones
     messages: dict[str, Message] = {}
     requests: dict[str, str] = {}  # reply subject -> the request's id
@@ -340,7 +348,6 @@ class State(ViewState, kw_only=True):
     era: int = 0  # advances with each new part; unlike a time, it does not reorder parts that are all busy
     has_numbers: bool = False  # the application numbers its messages, so others get no number
     has_queue_groups: bool = False
-    has_forgotten: bool = False  # some clients
     since: float = 0.0  # tape seconds before which traffic is left out
     first_era: int = 0  # the era that began then; 0 until then
     is_partial: bool = False  # set by the player: the tape has discarded events that are not counted
@@ -356,7 +363,6 @@ class State(ViewState, kw_only=True):
             if len(self.clients) >= MAX_CLIENTS:
                 gone = next((c for c in self.clients.values() if c.status), None)
                 old = self.clients.pop((gone or min(self.clients.values(), key=lambda c: c.era)).name)
-                self.has_forgotten |= bool(old.sender_rank or old.receiver_rank)
                 for channel in self.channels.values():
                     for edges in (channel.senders, channel.receivers):
                         if edge := edges.pop(old.name, None):
@@ -397,8 +403,6 @@ class State(ViewState, kw_only=True):
         """Record a leg along `edge`, unless its dots would blur."""
         if edge is not None and max(edge.rate, edge.recent - 1) <= BLUR_RATE:
             remember(self.trips, key, trip, MAX_TRIPS)
-            if trip.kind == "deliver":
-                edge.trip = key
             if trip.kind in ("deliver", "answer"):
                 self.ensure_client(trip.client).arrival = key
 

@@ -126,14 +126,7 @@ def table(state: State) -> Table:
     if state.is_attached:
         return result
 
-    def add(
-        key: str,
-        name: str,
-        kind: str,
-        counts: tuple[int, int, int],
-        status: str = "",
-        is_partial: bool = False,
-    ) -> None:
+    def add(key: str, name: str, kind: str, counts: Sequence[int], status: str, is_partial: bool) -> None:
         result.keys.append(key)
         texts = (format_total(state, n, is_partial) if n else "" for n in counts)
         result.rows.append([short_name(name), kind, *texts, status])
@@ -148,12 +141,11 @@ def table(state: State) -> Table:
             if plan.has_replicas and row:
                 count = count_messages(part.clients, [row.channel], is_sender)
             is_first = plan.has_replicas or next(iter(part.ends), key) == key
-            dropped = sum(c.discarded for c in part.clients if is_first and part.key == f"client/{c.name}")
             add(
                 part.key if is_first else f"line/{part.key}/{key}",
                 part.name,
                 "sender" if is_sender else "receiver",
-                (count, 0, 0) if is_sender else (0, count, dropped),
+                (count, 0, 0) if is_sender else (0, count, part.discarded * is_first),
                 part.status,
                 is_undercounted(part.clients, [row.channel] if row else [], is_sender),
             )
@@ -161,25 +153,24 @@ def table(state: State) -> Table:
     for row in plan.rows:
         channel = row.channel
         add_clients(plan.senders, row, row.key, True)
-        sent, received = (
-            sum(e.count for e in edges.values()) for edges in (channel.senders, channel.receivers)
-        )
+        received = sum(edge.count for edge in channel.receivers.values())
         add(
             f"srv/{next(iter(state.servers))}" if plan.has_replicas else row.key,
             channel.label,
             "bucket" if channel.is_bucket else channel.kind,
-            (sent, received, channel.dropped),
-            is_partial=channel.is_partial or any(edge.is_partial for edge in channel.receivers.values()),
+            (channel.sent, received, channel.dropped),
+            "",
+            channel.is_partial or any(edge.is_partial for edge in channel.receivers.values()),
         )
         for entry in row.consumers:
             live = entry.consumers
             progress = ", ".join(f"{n} {words}" for words, n in count_progress(state, live).items())
             name = f"{len(entry.names)} more" if entry.key == f"consumers/{channel.name}" else entry.label
-            add(entry.key, name, "consumer", (0, 0, 0), progress if live else "deleted")
+            add(entry.key, name, "consumer", (0, 0, 0), progress if live else "deleted", False)
             add_clients(plan.receivers * (not plan.has_replicas), row, entry.key, False)
         add_clients(plan.receivers, row, row.key, False)
     if not plan.has_replicas:
         add_clients(plan.receivers, None, HUB, False)
     if result.rows:
-        add(HUB, state.lab, "lab", (0, 0, 0), " ".join(describe(state)).strip())
+        add(HUB, state.lab, "lab", (0, 0, 0), " ".join(describe(state)).strip(), False)
     return result

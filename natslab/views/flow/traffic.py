@@ -17,15 +17,15 @@ from natslab.tape.reports import StreamReport, decode_report
 from natslab.tape.work import MAX_HELD
 from natslab.views._accounts import client_account, find_arrivals, has_interest, stream_account
 from natslab.views._consumers import Receipt
+from natslab.views._families import widen_pattern
 from natslab.views.flow.channels import (
     OTHERS,
     absorbs,
     ensure_stream,
     ensure_subject,
-    find_family,
+    find_largest_family,
     find_stream,
     find_subject,
-    generalize,
     is_inbox,
     is_plumbing,
     quote_wildcards,
@@ -111,9 +111,8 @@ def _count_sent(state: State, channel: Channel, sent: Message | Many, count: int
     edge.add(sent.t, count)
     _record_history(state, channel, int(sent.t), count)
     channel.is_sampled |= isinstance(sent, Many)
-    if channel.kind == "stream":
-        subject = sent.subject if isinstance(sent, Many) else quote_wildcards(sent.subject)
-        _count_subject(state, edge.subjects, _strip_bucket(subject), count)
+    subject = sent.subject if isinstance(sent, Many) else quote_wildcards(sent.subject)
+    _count_subject(state, channel, edge, subject, count)
     return edge
 
 
@@ -136,17 +135,21 @@ def _record_history(state: State, channel: Channel, second: int, count: int) -> 
     remember(channel.history, latest, channel.history.get(latest, 0) + count, MAX_HISTORY)
 
 
-def _count_subject(state: State, counts: dict[str, int], subject: str, count: int) -> None:
-    """Add to a subject's count, and merge a large family of subjects into a pattern."""
-    known = (
-        subject if subject in counts else next((each for each in counts if absorbs(state, each, subject)), "")
-    )
+def _count_subject(state: State, channel: Channel, edge: Edge, subject: str, count: int) -> None:
+    """Add to an edge's messages on a subject. At a stream, merge a large family of them into a pattern."""
+    if channel.kind == "subject":
+        edge.add_subject(subject, count)
+        return
+    subject, counts = _strip_bucket(subject), edge.subjects
+    edge.add_subject(subject, count)
+    covering = (each for each in counts if absorbs(state, each, subject))
+    known = subject if subject in counts else next(covering, "")
     if not known and (count < 0 or len(counts) >= MAX_INTERESTS):
         return
     counts[known or subject] = counts.get(known, 0) + count
-    family = [] if known else find_family(state, [each for each in counts if "." in each])
+    family = [] if known else find_largest_family(state, [each for each in counts if "." in each])
     if len(family) > _MAX_LISTED:
-        counts[generalize(family)] = sum(counts.pop(each) for each in family)
+        counts[widen_pattern(*family)] = sum(counts.pop(each) for each in family)
 
 
 def _strip_bucket(subject: str) -> str:
@@ -180,7 +183,7 @@ def _retract(state: State, message: Message, key: str) -> None:
         return
     edge.count -= 1
     channel.requests -= message.is_request
-    _count_subject(state, edge.subjects, _strip_bucket(quote_wildcards(message.subject)), -1)
+    _count_subject(state, channel, edge, quote_wildcards(message.subject), -1)
     if edge.count <= 0:
         del channel.senders[message.client]
     if channel.kind == "subject" and not (channel.senders or channel.receivers):
@@ -308,6 +311,7 @@ def _deliver(state: State, event: Recv | Hop, key: str, message: Message) -> Non
     pattern = event.pattern or event.subject if isinstance(event, Recv) else event.sub
     is_renamed = isinstance(event, Recv) and strip_domain(event.subject) != message.subject
     edge.add(event.t, 1, f"as {event.subject}" if is_renamed else _name_subscription(pattern, event.queue))
+    edge.add_subject(quote_wildcards(message.subject), 1)
     _count_subscriptions(state, client.name, edge, pattern)
     channel.repeats += message.is_received
     message.is_received = True
@@ -353,9 +357,8 @@ def on_many(state: State, event: Many) -> None:
         state.ensure_sender(event.client)
         stream = find_stream(state, event.client, event.subject)
         key = "" if stream else ensure_subject(state, event.client, event.subject)
-        _count_sent(
-            state, ensure_stream(state, stream) if stream else state.channels[key], event, event.count
-        )
+        channel = ensure_stream(state, stream) if stream else state.channels[key]
+        _count_sent(state, channel, event, event.count)
     elif state.consumers.find(event.client, event.sid) is None:
         _count_interest(state, event.client, str(event.sid), event.subject, event.queue, event.count)
         known = [c for c in state.channels.values() if c.kind == "subject" and covers(event.subject, c.name)]
@@ -366,6 +369,7 @@ def on_many(state: State, event: Many) -> None:
         key = ensure_subject(state, event.client, known[0].name if len(known) == 1 else event.subject)
         edge = _ensure_edge(state, state.channels[key], state.channels[key].receivers, event.client)
         edge.add(event.t, event.count, _name_subscription(event.subject, event.queue))
+        edge.add_subject(event.subject, event.count)
         _count_subscriptions(state, event.client, edge, event.subject)
         state.clients[event.client].recent.clear()
     else:
@@ -454,11 +458,8 @@ def on_store(state: State, event: Store) -> None:
     if (event.code or event.error or event.duplicate) and target and message.client in target.senders:
         target.senders[message.client].add_problem("duplicates" if event.duplicate else "not stored")
     if event.code or event.error or not event.stream:
-        news.kind, news.detail, news.subject = (
-            "refused",
-            event.error,
-            event.stream or message.stream or message.subject,
-        )
+        news.kind, news.detail = "refused", event.error
+        news.subject = event.stream or message.stream or message.subject
         state.report(news)
         return
     channel = ensure_stream(state, event.stream)
@@ -531,7 +532,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         edge.add(event.t, receipt.messages, text)
     if isinstance(event, Deliver):
         if event.subject and not channel.is_bucket:
-            _count_subject(state, edge.subjects, quote_wildcards(event.subject), receipt.messages)
+            _count_subject(state, channel, edge, quote_wildcards(event.subject), receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
         trip.consumer_name = event.consumer
