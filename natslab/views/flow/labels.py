@@ -6,7 +6,8 @@ import re
 from collections import Counter
 from collections.abc import Mapping
 from itertools import chain, islice
-from typing import NamedTuple
+
+import msgspec
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, pluralize
@@ -16,7 +17,7 @@ from natslab.views.flow.state import Channel, Client, Edge, State
 _MAX_COUNTED = 1_000  # subjects of one pattern
 
 
-class TextLine(NamedTuple):
+class TextLine(msgspec.Struct, frozen=True):
     """A line in a card: a subject or a few words, and a number of messages."""
 
     text: str
