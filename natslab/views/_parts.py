@@ -13,6 +13,7 @@ from natslab.drawing.scene import Action, Mark, Scene
 from natslab.drawing.shapes import points_path, px
 from natslab.drawing.text import Run, text_width
 from natslab.views._dots import draw_face, draw_timer
+from natslab.views._families import widen_pattern
 
 NAME, KIND, REMARK, COUNT, SUBJECT = "t14 w6", "t14 ink2", "t12 ink2", "t12 ink3 num", "t12 mono"
 #: The outlines of cards: a client, something that a message has reached, anything else, and what has gone.
@@ -35,6 +36,14 @@ def title(key: str, name: str, kind: str = "", remark: str = "", sign: str = "")
 def heading(key: str, name: str, kind: str = "", remark: str = "", count: str = "") -> Element:
     """Return a card's first line: its `title`, and the text `key`/count on the right."""
     return boxes.spread(title(key, name, kind, remark), boxes.text(f"{key}/count", count, COUNT))
+
+
+def summarize_subjects(subjects: Sequence[str]) -> list[Run]:
+    """Return the runs for one subject, or for several as a pattern, to which nobody has published."""
+    return [
+        ("subjects matching " * (len(set(subjects)) > 1), "t12 ink3"),
+        (widen_pattern(*subjects), SUBJECT),
+    ]
 
 
 def section(key: str, name: str, *elements: Element | None, remark: str = "", gap: float = 6) -> Element:

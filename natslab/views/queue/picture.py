@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Iterator
 
 from natslab._util.text import command, format_int, pluralize, quoted
@@ -17,7 +16,7 @@ from natslab.tape.subject import matches
 from natslab.views import _parts as parts
 from natslab.views._contract import blank_scene
 from natslab.views._counts import Count
-from natslab.views._families import group_by_family, widen_pattern
+from natslab.views._families import group_by_family
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.lanes import EARLIER, Lanes, describe_brick, name_copy
 from natslab.views.queue.listing import describe_fairness
@@ -96,8 +95,7 @@ def _draw_sources(state: State, names: list[str]) -> Element:
         else:
             size = Count(len(members), len(state.publishers) < MAX_CLIENTS).format("client")
             heading = parts.title(key, name, remark=size if members[1:] and "*" in name else "")
-            subject = functools.reduce(widen_pattern, dict.fromkeys(subjects))
-            pattern = boxes.text(f"{key}/subject", subject, parts.SUBJECT)
+            pattern = boxes.text(f"{key}/subject", parts.summarize_subjects(subjects))
             sent = boxes.text(f"{key}/count", f"{format_int(count)} sent", parts.COUNT)
             content = boxes.spread(boxes.wrap(heading, pattern, gap=10, line_gap=0), sent)
             title = f"{short_name(name)} published {pluralize(count, 'message')}"

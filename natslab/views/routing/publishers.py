@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import functools
-
 from natslab._util.text import format_int, natural_key, pluralize
 from natslab.drawing import boxes
 from natslab.drawing.boxes import Element
 from natslab.drawing.text import sanitize_text
 from natslab.views import _parts as parts
 from natslab.views._counts import Count
-from natslab.views._families import group_by_family, widen_pattern
+from natslab.views._families import group_by_family
 from natslab.views.routing.state import MAX_CLIENTS, State
 from natslab.views.routing.verdicts import Shown, active_publishers
 
@@ -42,13 +40,14 @@ def _draw_card(state: State, label: str, names: list[str]) -> Element:
     """Return the card of a publisher or a family of them; the `label` "" stands for all the others."""
     key, sent = f"pub/{label or 'more'}", _count_sent(state, names)
     subjects = [state.publishers[name].subject for name in names if name in state.publishers]
-    pattern = functools.reduce(widen_pattern, subjects) if subjects else ""
+    runs = parts.summarize_subjects(subjects) if subjects else []
+    pattern = "".join(text for text, _ in runs)
     size = pluralize(len(names), "client" if label else "more client")
     remark = size if label and names[1:] else "" if subjects else "counted by its server"
     title = f"{label or size} published {pluralize(sent, 'message')}, most recently to {pattern}."
     if not subjects:
         title = f"The server counted {pluralize(sent, 'message')} from {label or size}, which is external."
-    latest = [("latest on ", "t12 ink3"), (pattern, parts.SUBJECT)] if pattern else []
+    latest = [("latest on ", "t12 ink3"), *runs] if pattern else []
     heading = parts.heading(key, label or size, remark=remark, count=f"{format_int(sent)} sent")
     content = boxes.stack(heading, boxes.text(f"{key}/subject", latest), gap=0)
     return boxes.card(key, content, title=sanitize_text(title), state={"client": label, "published": sent})
