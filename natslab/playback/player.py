@@ -179,7 +179,9 @@ class Player(Reader):
 
     def _write_caption(self, scene: Scene, state: ViewState, n: int | None) -> None:
         """Replace a scene's headline and note by the text of a replay's step, or by the story's headline."""
-        if isinstance(n, Captioned) and (n.is_opening or n.sentences) and not hasattr(self.view, "NARRATED"):
+        is_still = state.mode == "paused" and n in (None, *self.tape.pictures)
+        needs_state = (n.is_opening or n.sentences) if isinstance(n, Captioned) else is_still
+        if needs_state and not hasattr(self.view, "NARRATED"):
             state.mode = "live"  # when paused, a view may describe its own latest step instead of its state
             present: Scene = self.view.draw(state)
             scene.sentence, scene.caption, scene.note = present.sentence, present.caption, present.note

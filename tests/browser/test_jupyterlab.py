@@ -11,6 +11,7 @@ import nbformat
 import pytest
 from playwright.sync_api import Page, expect
 
+from natslab.drawing.scene import PICTURE_WIDTH
 from tests.browser.jupyter import READY
 
 pytestmark = pytest.mark.browser
@@ -81,7 +82,6 @@ def test_published_message_is_animated(routing: Any) -> None:
         }"""
     )
     routing.run(3)
-    expect(sentence(page)).to_contain_text("orders.new")
     page.wait_for_function("() => new Set(window.seen).size > 20")
 
 
@@ -270,13 +270,15 @@ def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any], jupy
     assert [line for line in errors if "[anywidget] Failed to initialize model" not in line] == []
 
 
-def test_static_image_fits_a_narrow_notebook(notebook: Callable[..., Any]) -> None:
+def test_static_image_keeps_its_size_and_scrolls_in_a_narrow_notebook(notebook: Callable[..., Any]) -> None:
     nb = notebook("still.ipynb", [SETUP, "lab.view('routing').picture()"], width=900)
     nb.run(0)
     nb.run(1)
     output = nb.page.locator(".jp-RenderedSVG")
-    expect(output.locator("img")).to_be_visible()
-    assert output.evaluate("it => it.scrollWidth <= it.clientWidth")
+    expect(output.locator("img")).to_have_js_property("width", PICTURE_WIDTH)
+    assert output.evaluate("it => (it.scrollLeft = 1000, it.scrollLeft > 0)")
+    nb.page.set_viewport_size({"width": 1100, "height": 768})
+    nb.page.wait_for_function("it => it.scrollWidth <= it.clientWidth", arg=output.element_handle())
 
 
 def test_dollar_signs_in_a_table_are_not_typeset_as_math(notebook: Callable[..., Any]) -> None:

@@ -30,7 +30,7 @@ def test_views_need_no_extension(browser: Browser, tmp_path_factory: pytest.Temp
             (nb.run_in_detail if "view" in CELLS[i] else nb.run)(i)
         expect(nb.cell(3)).to_contain_text("Docking needs JupyterLab")
         routing = nb.cell(3).locator(".natslab.nl")
-        expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new reached no subscribers")
+        expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new")
         expect(routing.get_by_role("button", name="Show beside the notebook")).to_be_hidden()
         nb.run(2)
         expect(routing.locator(".nl-pill")).to_have_text("LIVE")

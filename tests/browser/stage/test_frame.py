@@ -555,7 +555,7 @@ def test_disposal_removes_listeners_observers_and_nodes(open_stage):
     moving = msgspec.to_builtins([make_light("msg/1@w2", 800)])
     stage.emit(update(2, cursor(), set=moving, head={"said": "Something new."}))
     assert stage.page.evaluate("listening.size") > 20
-    assert stage.page.evaluate("watching.size") == 3
+    assert stage.page.evaluate("watching.size") == 4
     stage.page.evaluate("window.end()")
     assert stage.page.evaluate("[...listening].map(e => e.type)") == []
     assert stage.page.evaluate("watching.size") == 0

@@ -97,7 +97,7 @@ def test_cells_can_be_skipped_and_repeated_even_in_a_new_kernel(learner):
 def test_click_before_an_experiment_does_not_make_the_prediction_wrong(learner, jupyter):
     learner.step("15-01", "15-02")
     learner.cell("15-08a").locator(".natslab-prediction [data-say='0']").click()
-    learner.page.locator(PANE).get_by_role("button", name="ack message 1").click()
+    learner.page.locator(PANE).get_by_role("button", name="natslab ack ORDERS billing 1").click()
     expect(learner.page.locator(PANE)).to_contain_text("ack ORDERS billing 1")
     learner.step("15-09")
     expect(learner.cell("15-09").locator(f"{CARD} .natslab-note")).to_contain_text("ack ORDERS billing 1")

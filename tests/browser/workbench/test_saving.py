@@ -55,7 +55,7 @@ def test_the_end_of_a_lesson_and_shutting_down_save_it(learner, jupyter):
 def test_a_double_click_acks_one_message_and_an_empty_fetch_says_why(learner):
     pane = learner.page.locator(PANE)
     learner.step("15-01", "15-02")
-    pane.get_by_role("button", name="ack message 1").dblclick(delay=200)
+    pane.get_by_role("button", name="natslab ack ORDERS billing 1").dblclick(delay=200)
     for seq in 6, 7, 8:
         pane.get_by_role("button", name="Fetch a message").click()
         expect(pane).to_contain_text(f"{seq - 1} ack pending")
