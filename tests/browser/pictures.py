@@ -108,10 +108,7 @@ def comparable(outputs) -> list:
 SCREENSHOT = [
     "%load_ext natslab\n%natslab up\n"
     "%nats sub orders.eu.* --queue workers --as w1 -q\n%nats sub orders.eu.* --queue workers --as w2 -q\n"
-    "%nats sub orders.eu.* --queue workers --as w3 -q\n%nats sub orders.> --as audit -q\n"
-    "%nats sub orders.*.new --as billing -q\n%nats sub orders.us.* --as us-desk -q\n"
-    "%nats sub orders.eu.paid --as eu-desk -q\n"
-    "%nats pub orders.us.paid 'order 1' --as web -q",
+    "%nats sub orders.> --as audit -q\n%nats sub orders.us.* --as us-desk -q",
     "%natslab view routing",
     "%nats pub orders.eu.new 'order 7' --as shop",
 ]
@@ -121,7 +118,7 @@ def screenshot(browser: Browser, target: Path) -> None:
     """Save a screenshot of the routing view in JupyterLab to `target`."""
     with tempfile.TemporaryDirectory() as folder, running(Path(folder), lessons=None) as jupyter:
         jupyter.put("orders.ipynb", SCREENSHOT)
-        notebook = open_notebook(browser, jupyter, "orders.ipynb", width=1240, scale=1.5)
+        notebook = open_notebook(browser, jupyter, "orders.ipynb", width=1240, height=1600, scale=1.5)
         notebook.run(0)
         notebook.run_in_detail(1)
         notebook.run(2)
@@ -158,7 +155,7 @@ def workbench(browser: Browser, target: Path) -> None:
         for i in range(len(WORKBENCH)):
             notebook.run(i)
         view = notebook.page.locator(".natslab-docked")
-        view.locator("[data-key='sentence']", has_text="Two servers claim").wait_for()
+        view.get_by_text("stale leader").first.wait_for()
         notebook.page.keyboard.press("l")  # go live, to skip the slow-motion replay
         notebook.page.wait_for_timeout(2500)  # let the animation finish
         target.parent.mkdir(exist_ok=True)
@@ -183,10 +180,10 @@ def playground(browser: Browser, target: Path) -> None:
 
 #: The images of docs/quick-start.md: each one's first and last cell, its view, and its height in pixels.
 QUICK_START = {
-    "send": (0, 1, "flow", 340),
-    "why": (2, 2, "routing", 380),
-    "stream": (3, 4, "flow", 490),
-    "kill": (5, 6, "raft", 570),
+    "send": (0, 1, "flow", 430),
+    "why": (2, 2, "routing", 360),
+    "stream": (3, 4, "flow", 570),
+    "kill": (5, 6, "raft", 560),
 }
 
 

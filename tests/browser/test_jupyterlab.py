@@ -274,7 +274,7 @@ def test_static_image_keeps_its_size_and_scrolls_in_a_narrow_notebook(notebook: 
     nb = notebook("still.ipynb", [SETUP, "lab.view('routing').picture()"], width=900)
     nb.run(0)
     nb.run(1)
-    output = nb.page.locator(".jp-RenderedSVG")
+    output = nb.cell(1).locator(".jp-OutputArea-output")
     expect(output.locator("img")).to_have_js_property("width", PICTURE_WIDTH)
     assert output.evaluate("it => (it.scrollLeft = 1000, it.scrollLeft > 0)")
     nb.page.set_viewport_size({"width": 1100, "height": 768})

@@ -176,3 +176,20 @@ def test_majority_commits_only_with_its_own_leader_and_the_old_one_is_then_marke
     rig.elect("n2", 2)
     assert read("quorum") != without_leader
     assert read("srv/n1/role") != read("srv/n2/role")
+
+
+@pytest.mark.parametrize(
+    ("count", "pause", "is_range"),
+    [(20, 0.08, True), (20, 0.001, False), (130, 0.001, True), (8, 0.25, False)],
+)
+def test_a_busy_streams_cards_have_a_range_in_place_of_dots(count, pause, is_range):
+    rig = Rig().healthy(0)
+    rig.beat()
+    for _ in range(count):
+        rig.wait(pause)
+        rig.publish()
+    report(rig, count)
+    marks = keyed(draw(rig.state, "live"))
+    assert ("messages/n1/all" in marks, f"messages/n1/{count}" in marks) == (is_range, not is_range)
+    assert not is_range or marks["messages/n1/all/n"].runs[0][0] == f"1 to {count}"
+    assert f"messages/n1/{count}" in keyed(draw(rig.state))

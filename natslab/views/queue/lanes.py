@@ -52,9 +52,10 @@ class Lanes:
         self.name_width = max(longest + 2, 28) if longest <= MAX_NAME_SHARE * width else 0
         digits = len(format_int(max(row.count for row in rows)))
         self.count_width = text_width("0" * max(2, digits), _COUNT) * (1 + bool(self.round)) + 4
+        self.count_width += 10 * bool(self.round)  # for the sign and the gap
         track = width - (self.name_width + self.count_width + 24 if self.name_width else 0)
         self.dots_per_line = max(2, int((track + 7) // parts.DOT_PITCH))
-        fits = self.largest <= self.dots_per_line * (2 if len(members) <= 4 else 1)
+        fits = self.largest <= self.dots_per_line * (2 if len(members) <= 4 and not panels[1:] else 1)
         is_listed = all(row.lane and len(row.lane.bricks) == row.count for row in members)
         self.has_dots = fits and is_listed and not is_busy
         self.copies: dict[str, list[str]] = {}  # message -> the keys of its dots

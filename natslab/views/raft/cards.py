@@ -9,10 +9,12 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.views import _parts as parts
+from natslab.views._arrivals import MIN_RATE
 from natslab.views.raft.actions import build_server_actions, describe_server
 from natslab.views.raft.protocol import find_election
 from natslab.views.raft.replicas import count_uncommitted, find_stored
 from natslab.views.raft.state import (
+    MAX_ENTRIES,
     TIMEOUT_MAX,
     TIMEOUT_MIN,
     Election,
@@ -27,6 +29,7 @@ from natslab.views.raft.summary import format_role, format_vote
 
 MIN_SILENCE = 1.5  # seconds without a heartbeat that are more than the pause between two
 _LONG_SILENCE = 3.0  # seconds from which a card states it; a busy machine reports heartbeats late
+_BUSY_SECONDS = 2.0
 _PADDING, _DOT_GAP = 12.0, 4.0
 _OLDER = "older", "…", "stored"  # the key, text and colour of the dot for messages that are not drawn
 
@@ -143,6 +146,9 @@ def _draw_messages(state: State, group: Group, name: str) -> Element:
         sequences = range(stored.last, stored.first - 1, -1)
     elif stored and stored.messages:
         newest.append(_OLDER)
+    if sequences[1:] and _is_busy(state, group):
+        newest.append(("all", f"{format_int(sequences[-1])} to {format_int(sequences[0])}", "stored"))
+        sequences = range(0)
 
     def measure(available: float) -> Block:
         dots = list(newest)
@@ -162,6 +168,14 @@ def _draw_messages(state: State, group: Group, name: str) -> Element:
     return boxes.group(
         key, content, title=f"{name}: {caption}.", state=counts, opacity=1 if is_running else 0.7
     )
+
+
+def _is_busy(state: State, group: Group) -> bool:
+    """Return whether a live stream has kept storing messages too fast for single dots to be followed."""
+    times = [e.t for e in group.entries.values() if e.messages and state.now - e.t < _BUSY_SECONDS]
+    if state.mode != "live" or len(times) < MIN_RATE * _BUSY_SECONDS:
+        return False
+    return len(times) == MAX_ENTRIES or max(times) - min(times) > _BUSY_SECONDS / 2  # a burst keeps its dots
 
 
 def _has_timer(state: State, member: Member) -> bool:
