@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from typing import Any
 
 import nats.errors
@@ -21,11 +21,14 @@ from natslab.servers.process.server import Server
 REQUEST_TIMEOUT = 2.0  # seconds; a monitoring reply takes 1 ms, or 26 ms with 1000 consumers
 STARTUP_TIMEOUT = 10.0  # seconds; on an overloaded machine, a new server can take over 2 s to accept a login
 
+_RETRY, _STARTING_RETRY = 0.1, 0.01  # seconds between two attempts to connect
+
 
 class _SystemClient(GuardedClient):
     """A nats-py client whose `connect`, `flush` and `request` can be cancelled safely."""
 
     subscribe_lock: asyncio.Lock | None = None  # `subscribe` waits while this is held
+    lab_servers: Sequence[Server] = ()  # it retries sooner while one of these is starting
 
     async def connect(self, *args: Any, **options: Any) -> None:
         """Connect as nats-py does, but print no errors, and stop retrying once the caller is cancelled.
@@ -39,6 +42,8 @@ class _SystemClient(GuardedClient):
         async def on_error(_: Exception) -> None:
             if asyncio.current_task() is task and task.cancelling() > before:
                 raise asyncio.CancelledError
+            is_starting = any(server.state == "starting" for server in self.lab_servers)
+            self.options["reconnect_time_wait"] = _STARTING_RETRY if is_starting else _RETRY
 
         options["error_cb"] = on_error
         await super().connect(*args, **options)
@@ -110,7 +115,7 @@ class SystemConnections:
         # Running servers first: nats-py tries them in order.
         ordered = sorted(servers, key=lambda server: server.state not in ("up", "lame duck"))
         client = _SystemClient()
-        client.is_pinned = pinned
+        client.is_pinned, client.lab_servers = pinned, servers
         client.subscribe_lock = self._reload_lock if role == "watcher" else None
         starting = not pinned and ordered[0].state == "up"  # such a connection is opened once per lab
         try:
@@ -120,7 +125,7 @@ class SystemConnections:
                     name=f"natslab {role}",
                     dont_randomize=True,
                     max_reconnect_attempts=-1,
-                    reconnect_time_wait=0.1,
+                    reconnect_time_wait=_RETRY,
                     connect_timeout=1,
                 )
         except (TimeoutError, OSError, nats.errors.Error) as e:
