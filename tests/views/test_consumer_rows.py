@@ -258,3 +258,15 @@ def test_the_legend_has_the_words_of_the_drawing(view):
     system = answer(answer(answer(fill(5), "ack", 2), "nak", 3), "term", 4)
     scene = draw(system.add(Drop(why="deleted", stream="S", seq=1)), view, detail=True)
     assert all(entry.word in read(scene) for entry in scene.legend) and len(scene.legend) >= 4
+
+
+def test_a_killed_connection_of_a_running_program_is_shown_as_killed():
+    system = fill(2).snap("program", {"client": "w", "state": "started"}).connect("w+2").deliver("w+2", 1)
+    system.kill("w+2")
+    assert mentions(read(draw(system, "acks")), "killed")
+
+
+def test_a_saved_picture_has_the_headline_of_the_live_view():
+    system = System().connect("a", "jobs", "q").connect("b", "jobs", "q")
+    system.publish("jobs", "a")
+    assert draw(system, "queue").sentence == draw(system, "queue", mode="live").sentence
