@@ -267,6 +267,13 @@ def test_a_killed_connection_of_a_running_program_is_shown_as_killed():
 
 
 def test_a_saved_picture_has_the_headline_of_the_live_view():
-    system = System().connect("a", "jobs", "q").connect("b", "jobs", "q")
-    system.publish("jobs", "a")
+    system = System().connect("a", "jobs", "q")
     assert draw(system, "queue").sentence == draw(system, "queue", mode="live").sentence
+
+
+@pytest.mark.parametrize("subjects", [["jobs.a"], ["jobs.a", "jobs.b"]])
+def test_a_publishers_pattern_is_told_from_a_subject(subjects):
+    system = System().connect("a", "jobs.>", "q")
+    for subject in subjects:
+        system.publish(subject, "a")
+    assert mentions(read(draw(system, "queue")), "matching") == bool(subjects[1:])

@@ -746,9 +746,12 @@ def test_rejection_in_the_headline_is_drawn_although_a_later_write_was_accepted(
         with pytest.raises(KeyWrongLastSequenceError):
             await bucket.update("job", b"stale", last=1)
         await bucket.update("job", b"third", last=2)
+        await bucket.create("other", b"first")
 
     lab.run_coroutine(go())
-    until(lab, "FENCE", lambda s: len(s.buckets["FENCE"].tries) == 4)
-    scene = Player(lab.tape, "kv", ("FENCE",)).scene(lab.tape.head, detail=False)
+    until(lab, "FENCE", lambda s: len(s.buckets["FENCE"].tries) == 5)
+    player = Player(lab.tape, "kv", ("FENCE",))
+    scene, step = (player.scene(lab.tape.head, detail=False, mode=mode) for mode in ("live", "replay"))
     assert mentions(scene.headline, "rejected")
     assert keyed(scene)["try/FENCE/job"].state == {"expected": 1, "ok": False}
+    assert keyed(scene)["try/FENCE/other"].state["ok"] and keyed(step)["try/FENCE/job"].state["ok"]
