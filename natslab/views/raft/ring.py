@@ -14,7 +14,7 @@ from natslab.drawing.shapes import px
 MAX_TRIANGLE = 3  # up to this many servers, the links are straight and have room for labels
 MAX_CARD = 300.0  # pixels
 _MIDDLE = 0.22  # share of the width between the two columns of cards
-_LINK_AREA = 41_000  # square pixels inside a triangle: wider links are flatter, and still have room for labels
+_LINK_AREA = 41_000  # square pixels in a triangle: wider links are flatter, but have room for labels
 
 
 class Curve(NamedTuple):
