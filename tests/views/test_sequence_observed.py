@@ -1,4 +1,4 @@
-"""What the sequence view draws because of the tape's observations, from hand-written events."""
+"""Tests for the steps that the sequence view derives from observations, on hand-written events."""
 
 import pytest
 
